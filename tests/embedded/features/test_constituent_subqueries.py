@@ -16,7 +16,12 @@ SUBQUERIES = [
     "OPTIONAL CALL (t, m) { BODY } RETURN *",
     "CALL (t, m) { BODY UNION BODY } RETURN *",
     "CALL { WITH t, m BODY } RETURN *",
+    "CALL { WITH t, m BODY UNION WITH * BODY } RETURN *",
     "CALL (t, m) { WITH t BODY } RETURN *",
+    "RETURN COLLECT { WITH t BODY } AS result",
+    "RETURN COUNT { WITH t, m BODY UNION WITH t, m BODY } AS result",
+    "RETURN COUNT { BODY } AS result GROUP BY t, m.a, t + 1",
+    "RETURN COUNT { BODY UNION BODY } AS result GROUP BY t, m.a, t + 1",
     "RETURN COUNT { BODY } AS result",
     "RETURN COUNT { BODY UNION BODY } AS result",
     "RETURN COUNT { BODY UNION ALL BODY } AS result",
@@ -51,6 +56,7 @@ BODIES = [
     "MATCH (n:N {v: t}) RETURN n.v",
     "MATCH (n:N {v: t}) WITH n.v AS u RETURN *",
     "MATCH (n:N {v: t}) WITH n.v AS u RETURN *, t AS w",
+    "RETURN *",
     "WITH t RETURN *",
     "WITH t, 1 AS u RETURN *",
     "WITH t AS u RETURN u",
@@ -106,6 +112,12 @@ def test_use_does_not_change_the_result(database: samyama.Database, subquery: st
     expected = outcomes("neo4j", "")
     assert sum(isinstance(rows, list) for rows in expected.values()) > len(BODIES) / 4
     assert outcomes("whole", "USE whole.part ") == expected
+
+
+@pytest.mark.parametrize("body", ["{ WITH t RETURN t AS u }", "{ { WITH t RETURN t AS u } }"])
+def test_an_importing_with_can_be_in_braces(database: samyama.Database, body: str) -> None:
+    query = f"CYPHER 25 {OUTER} CALL {{ USE whole.part {body} }} RETURN u"
+    assert outcome(database, "whole", query) == [{"u": 1}, {"u": 2}]
 
 
 @pytest.mark.parametrize(

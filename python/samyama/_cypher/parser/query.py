@@ -192,7 +192,8 @@ class Parser(Commands):
         if use is None:
             return _unwrap(inner)
         if _first_use(inner) is None:
-            return ast.SingleQuery(start, self.end(), _unwrap(inner).clauses, use)
+            part = _unwrap(inner)
+            return ast.SingleQuery(part.start, part.end, part.clauses, use)
         return ast.SingleQuery(start, self.end(), [ast.Operand(start, inner.end, inner)], use)
 
     def _single_query(self, use: ast.Use | None = None) -> ast.SingleQuery:

@@ -17,6 +17,7 @@ from samyama._cypher.planner.patterns import Patterns
 from samyama._cypher.planner.procedures import is_write as is_write_call
 from samyama._cypher.planner.projection import Column
 from samyama._cypher.planner.slots import is_volatile_call
+from samyama._cypher.semantic.group_by import is_grouped_column
 from samyama._cypher.semantic.queries import WRITES
 from samyama._cypher.semantic.scope import display_name
 from samyama._cypher.tree import walk
@@ -139,8 +140,8 @@ def _text(context: Context, part: ast.SingleQuery, columns: list[str]) -> list[s
     bound = ", ".join(f"${quoted_name('@@' + name)} AS {quoted_name(name)}" for name in names)
     if not part.keeps_imports:
         return [f"WITH {bound} ", *body]
-    suffix = f" }} RETURN {', '.join(map(quoted_name, columns))}" if columns else " }"
-    return [f"WITH {bound} CALL ({', '.join(map(quoted_name, names))}) {{ ", *body, suffix]
+    suffix = f" }} RETURN {_quoted(columns)}" if columns else " }"
+    return [f"WITH {bound} CALL ({_quoted(names)}) {{ ", *body, suffix]
 
 
 def _unreturnable_projection(part: ast.SingleQuery) -> ast.Projection | None:
@@ -158,7 +159,7 @@ def _body_with_columns(
     edits, items = [], []
     for item, column in zip(last.items, map(quoted_name, columns), strict=True):
         if item.aliased:
-            items.append(f"{quoted_name(display_name(item.name))} AS {column}")
+            items.append(f"{_quoted([item.name])} AS {column}")
         else:
             edits.append((item.end, item.end, f" AS {column}"))
             items.append(column)
@@ -173,15 +174,33 @@ def _body(
     A USE further inside names the same graph, and is omitted.
     """
     assert part.use is not None, "checked by the caller"
-    uses = (
-        node.use for node in walk(part) if isinstance(node, ast.SingleQuery) and node is not part
-    )
+    at, edits = max(part.start, part.use.end), list(edits)
+    # A key of an outer GROUP BY is imported as a value, without the variables that its text uses.
+    keys = set(filter(is_grouped_column, part.imports))
+    for node in walk(part):
+        if isinstance(node, ast.SingleQuery) and node.use is not None and node is not part:
+            edits.append((node.use.start, node.use.end, ""))
+        elif isinstance(node, ast.Variable) and node.name in keys and node.start >= at:
+            edits.append((node.start, node.end, _quoted([node.name])))
     pieces: list[str | int] = []
-    at = part.use.end
-    for start, end, text in sorted([*edits, *((use.start, use.end, "") for use in uses if use)]):
+    for start, end, text in sorted(edits):
         pieces += [*context.pieces(at, start), *filter(None, [text])]
         at = end
     pieces += context.pieces(at, part.end)
     if pieces and isinstance(pieces[0], str):
         pieces[0] = pieces[0].lstrip()
-    return pieces
+    return [*_with_before_use(part), *pieces]
+
+
+def _with_before_use(part: ast.SingleQuery) -> list[str]:
+    """Returns the text of a WITH before USE, if it lists an import. It decides what ``*`` stands for."""
+    assert part.use is not None, "checked by the caller"
+    first = part.clauses[0]
+    if not isinstance(first, ast.Projection) or first.start > part.use.start:
+        return []
+    names = [item.name for item in first.items if item.name in part.imports]
+    return [f"WITH {_quoted(names)} "] if names else []
+
+
+def _quoted(names: list[str]) -> str:
+    return ", ".join(quoted_name(display_name(name)) for name in names)

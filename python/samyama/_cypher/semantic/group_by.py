@@ -9,9 +9,15 @@ from samyama._cypher.semantic.aggregation import find_aggregate, is_aggregate
 from samyama._cypher.semantic.analyser import Analyser
 from samyama._cypher.tree import pin_literals, signature, transform, walk
 
-__all__ = ["NOT_A_KEY", "extract_grouping"]
+__all__ = ["NOT_A_KEY", "extract_grouping", "is_grouped_column"]
 
 NOT_A_KEY = "must be a key of GROUP BY, or be used in an aggregate"
+_COLUMN_MARK = "\0group"
+
+
+def is_grouped_column(name: str) -> bool:
+    """Returns whether a variable stands for an expression that GROUP BY has computed."""
+    return _COLUMN_MARK in name
 
 
 def _keys(analyser: Analyser, clause: ast.Projection) -> list[ast.Expr]:
@@ -57,7 +63,7 @@ class _Grouping:
             self._add(expression)
 
     def _add(self, node: ast.Expr) -> None:
-        name = f"{self._analyser.text[node.start : node.end]}\0group{self._at}.{len(self.items)}"
+        name = f"{self._analyser.text[node.start : node.end]}{_COLUMN_MARK}{self._at}.{len(self.items)}"
         name = node.name if isinstance(node, ast.Variable) else name
         self.items.setdefault(signature(node), ast.Item(node.start, node.end, node, name, True))
 

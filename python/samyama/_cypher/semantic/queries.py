@@ -47,9 +47,15 @@ class Queries:
         ``top`` means that the query is the statement itself. ``needs_end`` means that it must end with RETURN, FINISH
         or a write clause, as a statement must.
         """
+        return self.parts(query, [scope] * len(query.parts), top=top, needs_end=needs_end)
+
+    def parts(
+        self, query: ast.Query, scopes: list[Scope], *, top: bool = False, needs_end: bool
+    ) -> list[Column]:
+        """Checks a query like :meth:`query`, but begins each part with a scope of its own."""
         parts = [
             self.single(part, scope.copy(), top=top and len(query.parts) == 1, needs_end=needs_end)
-            for part in query.parts
+            for part, scope in zip(query.parts, scopes, strict=True)
         ]
         return self._union(query, parts) if len(parts) > 1 else parts[0]
 

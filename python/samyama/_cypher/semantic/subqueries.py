@@ -45,45 +45,27 @@ class Subqueries:
     def columns(self, clause: ast.CallSubquery, scope: Scope) -> list[Column]:
         """Checks the query inside, and returns its columns."""
         with self.analyser.aggregates("here"):
-            imported = self._import_scope(clause, scope)
-            clause.is_correlated = clause.import_all or imported.size > 0
-            columns = self.queries.query(clause.query, imported, needs_end=True)
-        for part in clause.query.parts:
+            scopes = self._import_scopes(clause, scope)
+            clause.is_correlated = clause.import_all or any(imported.size for imported in scopes)
+            columns = self.queries.parts(clause.query, scopes, needs_end=True)
+        for part, imported in zip(clause.query.parts, scopes, strict=True):
             self._check_aliases(part)
             if part.use is not None:
                 part.keeps_imports = clause.import_all or clause.imports is not None
-                part.imports = self._imported_variables(clause, part, scope)
+                part.imports = self._referenced_names(part, imported)
         return columns
-
-    def _imported_variables(
-        self, clause: ast.CallSubquery, part: ast.SingleQuery, scope: Scope
-    ) -> list[str]:
-        """Returns the outer variables that a query on another graph uses."""
-        if clause.import_all:
-            names = [symbol.name for symbol in scope.visible().values()]
-        elif clause.imports is not None:
-            names = clause.imports
-        else:
-            outside = {symbol.name for symbol in scope.visible().values()}
-            first = part.clauses[0]
-            items = first.items if isinstance(first, ast.Projection) else []
-            found = [i.expression.name for i in items if isinstance(i.expression, ast.Variable)]
-            names = [name for name in found if name in outside]
-        return self._referenced_names(part, names)
 
     def import_visible(self, part: ast.SingleQuery, subquery: ast.Subquery, scope: Scope) -> None:
         """Imports the outer variables into a query on another graph that appears in EXISTS, COUNT or COLLECT."""
-        part.imports = self._referenced_names(
-            part, [symbol.name for symbol in scope.visible().values()]
-        )
+        part.imports = self._referenced_names(part, scope)
         if subquery.kind != "count" or all(subquery.query.all) or part.final_return is None:
             part.wrapped_in = subquery.kind
         else:
             # Counting distinct rows needs their columns.
             part.keeps_imports = True
 
-    def _referenced_names(self, part: ast.SingleQuery, names: list[str]) -> list[str]:
-        """Returns those of the variables that occur after a query's USE."""
+    def _referenced_names(self, part: ast.SingleQuery, scope: Scope) -> list[str]:
+        """Returns the variables of ``scope`` that occur after a query's USE."""
         assert part.use is not None, "checked by the caller"
         found: set[str] = set()
         for clause in part.clauses:
@@ -91,7 +73,7 @@ class Subqueries:
                 found.update(variable_names(node))
                 if isinstance(node, ast.CallSubquery):
                     found.update(node.imports or ())
-        return [name for name in names if name in found]
+        return [symbol.name for symbol in scope.visible().values() if symbol.name in found]
 
     def _check_aliases(self, part: ast.SingleQuery) -> None:
         last = part.clauses[-1]
@@ -100,46 +82,37 @@ class Subqueries:
                 message = "An expression that a subquery returns must be aliased (use AS)"
                 self.analyser.fail(item, e.NO_ALIAS, message)
 
-    def _import_scope(self, clause: ast.CallSubquery, scope: Scope) -> Scope:
-        """Returns the scope at the beginning of the subquery."""
+    def _import_scopes(self, clause: ast.CallSubquery, scope: Scope) -> list[Scope]:
+        """Returns the scope at the beginning of each part of the subquery."""
+        parts = clause.query.parts
         if clause.import_all:
-            return scope.enclosing()
+            return [scope.enclosing()] * len(parts)
         reason = "is not visible inside CALL { }; import it with CALL (name) { }"
         hidden = {**scope.hidden, **dict.fromkeys(scope.visible(), (e.UNDEFINED_VARIABLE, reason))}
-        if clause.imports is not None:
-            outer: dict[str, Symbol] = {}
-            for name in clause.imports:
-                outer[name] = self.analyser.resolve(scope, name, clause)
-            clause.imports = [symbol.name for symbol in outer.values()]
-            return Scope({}, outer, hidden)
-        return Scope(self._importing_with(clause, scope), {}, hidden)
+        if clause.imports is None:
+            return [Scope(self._importing_with(part, scope), {}, hidden) for part in parts]
+        outer = {name: self.analyser.resolve(scope, name, clause) for name in clause.imports}
+        clause.imports = [symbol.name for symbol in outer.values()]
+        return [Scope({}, outer, hidden)] * len(parts)
 
-    def _importing_with(self, clause: ast.CallSubquery, scope: Scope) -> dict[str, Symbol]:
-        """Returns the variables that the older form imports: those that its first WITH names."""
-        found: dict[str, Symbol] = {}
-        for part in clause.query.parts:
-            for inner in part.clauses:
-                if isinstance(inner, ast.Next | ast.Operand):
-                    # An imported variable would go out of scope at NEXT, and a pattern with its name would match
-                    # everything.
-                    message = "A composed query needs CALL (names) { }, which imports variables for all of its parts"
-                    self.analyser.fail(inner, e.BAD_IMPORT, message)
-            first = part.clauses[0]
-            word = self.analyser.text[first.start : first.start + 4]
-            if word.upper() != "WITH" or not isinstance(first, ast.Projection):
-                # The parser turns LET, FILTER, ORDER BY and LIMIT into a WITH too, but these import
-                # nothing.
-                continue
-            if first.star:
-                found |= scope.visible()
-            names = [
-                i.expression.name for i in first.items if isinstance(i.expression, ast.Variable)
-            ]
-            imported = {name: scope.find(name) for name in names}
-            found |= {name: symbol for name, symbol in imported.items() if symbol is not None}
-            if any(imported.values()):
-                self._check_import(first)
-        return found
+    def _importing_with(self, part: ast.SingleQuery, scope: Scope) -> dict[str, Symbol]:
+        """Returns the variables that the older form imports into one part: those that its first WITH names."""
+        for inner in part.clauses:
+            if isinstance(inner, ast.Next | ast.Operand):
+                # An imported variable would go out of scope at NEXT, and a pattern with its name would match
+                # everything.
+                message = "A composed query needs CALL (names) { }, which imports variables for all of its parts"
+                self.analyser.fail(inner, e.BAD_IMPORT, message)
+        first = part.clauses[0]
+        word = self.analyser.text[first.start : first.start + 4]
+        if word.upper() != "WITH" or not isinstance(first, ast.Projection):
+            # The parser turns LET, FILTER, ORDER BY and LIMIT into a WITH too, but these import nothing.
+            return {}
+        names = [i.expression.name for i in first.items if isinstance(i.expression, ast.Variable)]
+        named = {name: symbol for name in names if (symbol := scope.find(name)) is not None}
+        if named:
+            self._check_import(first)
+        return scope.visible() if first.star else named
 
     def _check_import(self, clause: ast.Projection) -> None:
         """Rejects a WITH that imports variables and also does something else."""
