@@ -64,6 +64,10 @@ SCHEDULES = {
         a: UNWIND range(1, 5000) AS i CREATE (:Bulk) -> !combines a schema change
         auto: SHOW RANGE INDEXES -> []
     """,
+    "long indexed text is a bulk write": """
+        a: CREATE FULLTEXT INDEX FOR (n:T) ON EACH [n.s]
+        a: CREATE (:T {s: apoc.text.repeat('word ', 20000)}) -> !combines a schema change
+    """,
     "a constraint catches up with a large commit": """
         a: CREATE CONSTRAINT FOR (n:T) REQUIRE n.v IS UNIQUE
         auto: UNWIND range(999, 6000) AS i CREATE (:T {v: i})

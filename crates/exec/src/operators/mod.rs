@@ -3,7 +3,7 @@
 //! All operators of an execution share one row, which has a value per slot. An operator writes the slots that
 //! it owns and leaves the others as its input set them, so nothing is copied between operators. This is safe
 //! because the planner gives every variable its own slot. An operator that must keep rows (to sort, group or
-//! buffer them) copies them.
+//! buffer them) copies them. If it then continues to read its input, it first restores the input's last row.
 //!
 //! Scans and expansions read ids from the graph in chunks, into a buffer of the operator. So no operator
 //! holds a borrow of the graph while another one writes.

@@ -154,6 +154,10 @@ impl RunOnGraph {
         let limit = if self.template.writes || self.template.uses_projections { 1 } else { IN_FLIGHT_MAX };
         while self.requested.len() < limit && !self.is_exhausted {
             context.step()?;
+            // The input continues from its last row, but `next` has restored an older one since.
+            if let Some(newest) = self.requested.back() {
+                row.clone_from_slice(&newest.row);
+            }
             self.is_exhausted = !self.input.next(row, context)?;
             if !self.is_exhausted {
                 let rows = self.template.send_query(row, context)?;

@@ -248,7 +248,7 @@ impl Core {
         update_locks: Option<&IdBitmap>,
     ) {
         let Some(open) = &mut self.open else { return self.restore(job, transaction) };
-        if let Err(message) = transaction.check_size(result.effects.len(), open.head.draft()) {
+        if let Err(message) = transaction.check_size(&result, open.head.draft()) {
             return self.abort_job(job, Rejection::TooLarge { message });
         }
         job.attempts.memory = None;

@@ -183,16 +183,19 @@ impl Transaction {
         self.estimated_at_bytes.is_some() || !self.builds.is_empty()
     }
 
-    /// Checks that it can commit with `added` more effects. The error describes the limit.
-    pub(super) fn check_size(&self, added: usize, head: &Draft) -> Result<(), String> {
-        let count = self.effects.len() + added;
-        if count > TRANSACTION_EFFECTS_MAX {
+    /// Checks that it can commit with the effects of another statement. The error describes the limit.
+    pub(super) fn check_size(&self, added: &WriteResult, head: &Draft) -> Result<(), String> {
+        if self.effects.len() + added.effects.len() > TRANSACTION_EFFECTS_MAX {
             return Err(format!("it has more than {TRANSACTION_EFFECTS_MAX} changes"));
         }
         // A schema change cannot be reordered with other commits, so the writer has to apply the whole
         // transaction again. An empty database has no traffic to stall, and an atomic restore needs this.
-        if count > LIGHT_EFFECTS_MAX && self.estimated_at_bytes.is_some() && head.node_count() > 0 {
-            return Err(format!("it combines a schema change with more than {LIGHT_EFFECTS_MAX} changes"));
+        let is_heavy = self.weight + added.weight > LIGHT_EFFECTS_MAX;
+        if is_heavy && self.estimated_at_bytes.is_some() && head.node_count() > 0 {
+            return Err(format!(
+                "it combines a schema change with more than {LIGHT_EFFECTS_MAX} changes, where a long value \
+                 counts as several"
+            ));
         }
         Ok(())
     }
