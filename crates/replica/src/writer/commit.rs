@@ -149,7 +149,7 @@ impl Core {
             reject(job, rejection);
         } else {
             transaction.changes_bytes = result.effects_bytes;
-            transaction.weight = transaction.weight.max(result.weight);
+            transaction.weight = transaction.weight_with(&result);
             transaction.builds.append(&mut result.builds);
             let path = match open.plan_merge(&mut job.attempts, &mut transaction) {
                 Ok(path) => path,

@@ -67,7 +67,7 @@ impl OpenEpoch {
         let is_locking = transaction.is_writing && may_lock || self.locks.is_granted(job.id);
         let entries_max = self.locks.settings.read_set_entries_max;
         transaction.changes_bytes += result.effects_bytes + update_locks.map_or(0, IdBitmap::memory_bytes);
-        transaction.weight += result.weight;
+        transaction.weight = transaction.weight_with(result);
         transaction.effects.extend(std::mem::take(&mut result.effects));
         transaction.builds.append(&mut result.builds);
         result.changes = None;

@@ -183,6 +183,11 @@ impl Transaction {
         self.estimated_at_bytes.is_some() || !self.builds.is_empty()
     }
 
+    /// Returns its weight including a statement. That of an auto-commit write that was suspended already does.
+    pub(super) fn weight_with(&self, added: &WriteResult) -> usize {
+        if self.is_explicit { self.weight + added.weight } else { self.weight.max(added.weight) }
+    }
+
     /// Checks that it can commit with the effects of another statement. The error describes the limit.
     pub(super) fn check_size(&self, added: &WriteResult, head: &Draft) -> Result<(), String> {
         if self.effects.len() + added.effects.len() > TRANSACTION_EFFECTS_MAX {
@@ -190,7 +195,7 @@ impl Transaction {
         }
         // A schema change cannot be reordered with other commits, so the writer has to apply the whole
         // transaction again. An empty database has no traffic to stall, and an atomic restore needs this.
-        let is_heavy = self.weight + added.weight > LIGHT_EFFECTS_MAX;
+        let is_heavy = self.weight_with(added) > LIGHT_EFFECTS_MAX;
         if is_heavy && self.estimated_at_bytes.is_some() && head.node_count() > 0 {
             return Err(format!(
                 "it combines a schema change with more than {LIGHT_EFFECTS_MAX} changes, where a long value \
