@@ -432,6 +432,8 @@ class Projection(Clause):
     is_let: bool = False
     #: The keys of GROUP BY, or True for ALL. The semantic analysis moves them into a preceding WITH.
     group_by: list[Expr] | bool = False
+    #: It ends EXISTS or COUNT, which need no column. Set by the semantic analysis.
+    is_counted: bool = False
 
     @property
     def has_modifiers(self) -> bool:

@@ -114,6 +114,25 @@ def test_use_does_not_change_the_result(database: samyama.Database, subquery: st
     assert outcomes("whole", "USE whole.part ") == expected
 
 
+@pytest.mark.parametrize(
+    "clause",
+    [
+        "CALL (y) { BODY RETURN y AS z }",
+        "CALL (y) { BODY MATCH (n:N) WHERE n.v > y % 4 RETURN n.v AS z }",
+        "CALL (y) { BODY RETURN y AS u } CALL (t) { BODY RETURN t AS z }",
+        "CALL (y) { BODY RETURN y AS u } UNWIND [t, u] AS v CALL (v) { BODY RETURN v AS z }",
+        "CALL (y) { BODY FINISH } WITH *, y AS z",
+    ],
+)
+def test_pipelined_subqueries_keep_their_outer_rows(
+    database: samyama.Database, clause: str
+) -> None:
+    query = f"{OUTER} UNWIND range(1, 70) AS y {clause} RETURN t, y, z ORDER BY t, y, z"
+    expected = outcome(database, "neo4j", query.replace("BODY", ""))
+    assert isinstance(expected, list)
+    assert outcome(database, "whole", query.replace("BODY", "USE whole.part")) == expected
+
+
 @pytest.mark.parametrize("body", ["{ WITH t RETURN t AS u }", "{ { WITH t RETURN t AS u } }"])
 def test_an_importing_with_can_be_in_braces(database: samyama.Database, body: str) -> None:
     query = f"CYPHER 25 {OUTER} CALL {{ USE whole.part {body} }} RETURN u"
@@ -150,6 +169,20 @@ def test_a_key_label_or_string_does_not_import_a_node_of_its_name(
     outer = "CALL () { USE whole.part MATCH (n:N {v: 3}) RETURN n }"
     query = f"{outer} RETURN COUNT {{ USE whole.part {body} }} AS count"
     assert outcome(database, "whole", query) == [{"count": 0}]
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        "LOAD CALL (row) { USE whole.part CREATE ({line: linenumber()}) }",
+        "LOAD RETURN COLLECT { USE whole.part RETURN file() } AS files",
+        "CALL () { USE whole.part LOAD RETURN row } RETURN linenumber()",
+    ],
+)
+def test_the_position_in_a_file_does_not_cross_use(database: samyama.Database, query: str) -> None:
+    query = query.replace("LOAD", "LOAD CSV FROM 'file:///a.csv' AS row")
+    with pytest.raises(SamyamaError, match="pass its value in a variable"):
+        database.execute_query(query, database_="whole")
 
 
 def test_a_function_that_calls_a_lookup_by_id_needs_a_graph_too() -> None:

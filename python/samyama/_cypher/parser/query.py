@@ -7,6 +7,7 @@ from samyama._cypher import errors as e
 from samyama._cypher.depth import with_deep_recursion
 from samyama._cypher.lexer import EOF, FLOAT, INTEGER, QUOTED, tokenize
 from samyama._cypher.parser.commands import Commands
+from samyama._cypher.tree import pin_literals
 
 __all__ = ["parse", "parse_expression"]
 
@@ -114,13 +115,15 @@ class Parser(Commands):
 
         Queries that are joined by NEXT become one list of clauses.
         """
-        start, first = self.start(), self._union(use)
+        start, query = self.start(), self._union(use)
         if not self.is_word("NEXT"):
-            return first
-        clauses = self._as_clauses(first)
+            return query
+        clauses = self._as_clauses(query)
         while self.accept_word("NEXT"):
             clauses.append(ast.Next(self.starts[self.at - 1], self.end()))
-            clauses += self._as_clauses(self._union())
+            clauses += self._as_clauses(query := self._union())
+        if len(query.parts) > 1:
+            _alias_columns(query)
         return _query_from_clauses(start, self.end(), clauses)
 
     def _as_clauses(self, query: ast.Query) -> list[ast.Clause]:
@@ -231,6 +234,15 @@ class Parser(Commands):
 
 def _query_from_clauses(start: int, end: int, clauses: list[ast.Clause]) -> ast.Query:
     return ast.Query(start, end, [ast.SingleQuery(start, end, clauses)], [])
+
+
+def _alias_columns(union: ast.Query) -> None:
+    """Names the columns of a final UNION after their text. It runs as a subquery, which needs aliases."""
+    for part in union.parts:
+        for item in part.final_return.items if part.final_return else ():
+            if not item.aliased:
+                item.aliased = True
+                pin_literals(item)
 
 
 def _unwrap(query: ast.Query) -> ast.SingleQuery:

@@ -18,6 +18,7 @@ from samyama._cypher.planner.procedures import is_write as is_write_call
 from samyama._cypher.planner.projection import Column
 from samyama._cypher.planner.slots import is_volatile_call
 from samyama._cypher.semantic.group_by import is_grouped_column
+from samyama._cypher.semantic.projection import EMPTY_ROW
 from samyama._cypher.semantic.queries import WRITES
 from samyama._cypher.semantic.scope import display_name
 from samyama._cypher.tree import walk
@@ -182,6 +183,8 @@ def _body(
             edits.append((node.use.start, node.use.end, ""))
         elif isinstance(node, ast.Variable) and node.name in keys and node.start >= at:
             edits.append((node.start, node.end, _quoted([node.name])))
+    if (last := part.final_return) and display_name(last.items[0].name) == EMPTY_ROW:
+        edits.append((last.start, last.start, f"WITH true AS {_quoted([EMPTY_ROW])} "))
     pieces: list[str | int] = []
     for start, end, text in sorted(edits):
         pieces += [*context.pieces(at, start), *filter(None, [text])]

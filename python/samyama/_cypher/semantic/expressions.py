@@ -369,6 +369,9 @@ class Expressions:
 
     def _subquery(self, node: ast.Subquery, scope: Scope) -> Type:
         name = f"{node.kind.upper()} {{ }}"
+        for part in node.query.parts:
+            if returned := part.final_return:
+                returned.is_counted = node.kind != "collect"
         with self.analyser.aggregates("here"), self.analyser.writes(name):
             columns = self.queries.query(node.query, scope.enclosing())
         for part in node.query.parts:

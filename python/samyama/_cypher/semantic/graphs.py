@@ -44,6 +44,7 @@ def find_graphs(analyser: Analyser, statement: ast.Statement, composite: str) ->
     if isinstance(statement.body, ast.Query):
         statement.database = None
         _Composite(analyser, composite).check_outside_use(statement.body)
+        _check_csv_positions(analyser, statement.body)
     elif isinstance(statement.body, ast.CreateSchema | ast.Drop) and statement.database in (
         None,
         composite,
@@ -82,6 +83,29 @@ def _fail_without_graph(analyser: Analyser, node: ast.Node) -> None:
         " select a graph with USE first"
     )
     analyser.fail(node, e.NO_GRAPH_SELECTED, message)
+
+
+def _check_csv_positions(analyser: Analyser, query: ast.Query) -> None:
+    """Rejects ``linenumber()`` and ``file()`` on the other side of a USE from their LOAD CSV."""
+    if not any(isinstance(node, ast.LoadCsv) for node in walk(query)):
+        return
+    sides: list[ast.Node] = [query]
+    for side in sides:
+        is_loading, stack = False, [side]
+        while stack:
+            node = stack.pop()
+            if side is query and isinstance(node, ast.SingleQuery) and node.use is not None:
+                sides.append(node)
+                continue
+            is_loading |= isinstance(node, ast.LoadCsv)
+            name = node.name.lower() if isinstance(node, ast.Call) else ""
+            if name in signatures.CSV_POSITION and not is_loading:
+                message = (
+                    f"{name}() cannot see a LOAD CSV on the other side of USE;"
+                    " pass its value in a variable"
+                )
+                analyser.fail(node, e.NOT_SUPPORTED, message)
+            stack += reversed(children(node))
 
 
 class _Composite:

@@ -1,13 +1,14 @@
 """Rewrites GROUP BY as a WITH that computes the keys and aggregates, followed by a projection of those."""
 
 from collections.abc import Set
-from typing import Any, cast
+from typing import Any
 
 from samyama._cypher import ast
 from samyama._cypher import errors as e
 from samyama._cypher.semantic.aggregation import find_aggregate, is_aggregate
 from samyama._cypher.semantic.analyser import Analyser
-from samyama._cypher.tree import pin_literals, signature, transform, walk
+from samyama._cypher.semantic.shadowing import transform_scoped, variables
+from samyama._cypher.tree import children, pin_literals, signature
 
 __all__ = ["NOT_A_KEY", "extract_grouping", "is_grouped_column"]
 
@@ -33,22 +34,25 @@ def _keys(analyser: Analyser, clause: ast.Projection) -> list[ast.Expr]:
     return keys
 
 
-def _variables(root: ast.Node) -> set[str]:
-    return {node.name for node in walk(root) if isinstance(node, ast.Variable)}
+def _is_isolated(node: ast.Node) -> bool:
+    """Returns whether a node is a CALL { } that sees only the variables that it imports by name."""
+    if not isinstance(node, ast.CallSubquery) or node.import_all:
+        return False
+    firsts = (part.clauses[0] for part in node.query.parts)
+    has_star = any(isinstance(first, ast.Projection) and first.star for first in firsts)
+    return node.imports is not None or not has_star
 
 
-def _bound_by(node: ast.Expr) -> set[str]:
-    if isinstance(node, ast.Reduce):
-        return {node.variable, node.accumulator}
-    return {node.variable} if isinstance(node, ast.ListComprehension | ast.Quantifier) else set()
-
-
-def _declared_in(subquery: ast.Subquery) -> set[str]:
-    return {
-        node.variable if isinstance(node, ast.Unwind) else node.name
-        for node in walk(subquery)
-        if isinstance(node, ast.Unwind) or (isinstance(node, ast.Item) and node.aliased)
-    }
+def _declared_in(node: ast.Node) -> set[str]:
+    if isinstance(node, ast.CallSubquery) and _is_isolated(node):
+        returned = node.query.parts[0].final_return
+        return {item.name for item in returned.items} if returned else set()
+    names = {name for child in children(node) for name in _declared_in(child)}
+    if isinstance(node, ast.Unwind):
+        names.add(node.variable)
+    elif isinstance(node, ast.Item) and node.aliased:
+        names.add(node.name)
+    return names
 
 
 class _Grouping:
@@ -67,7 +71,7 @@ class _Grouping:
         name = node.name if isinstance(node, ast.Variable) else name
         self.items.setdefault(signature(node), ast.Item(node.start, node.end, node, name, True))
 
-    def _reject_hidden(self, node: ast.Node, shadowed: set[str]) -> None:
+    def _reject_hidden(self, node: ast.Node, shadowed: Set[str]) -> None:
         """A pattern would declare a hidden variable anew, and match the whole graph."""
         if (
             isinstance(node, ast.NodePattern | ast.RelationshipPattern)
@@ -77,32 +81,30 @@ class _Grouping:
                 node, e.UNDEFINED_VARIABLE, f"Variable `{node.variable}` {NOT_A_KEY}"
             )
 
-    def _is_column(self, node: ast.Expr, shadowed: set[str], *, in_subquery: bool) -> bool:
+    def _is_column(self, node: ast.Expr, shadowed: Set[str], *, in_subquery: bool) -> bool:
         """A subquery has its own aggregates, and constants where no variable is allowed."""
         if is_aggregate(node):
             return not in_subquery
         if signature(node) not in self.items:
             return False
-        variables = _variables(node)
-        return not variables & shadowed and (not in_subquery or bool(variables & self._hidden))
+        used = variables(node)
+        return not used & shadowed and (not in_subquery or bool(used & self._hidden))
 
-    def rewrite(self, root: ast.Expr, shadowed: set[str], *, in_subquery: bool = False) -> ast.Expr:
+    def rewrite(self, root: ast.Expr, shadowed: Set[str], *, in_subquery: bool = False) -> ast.Expr:
         """Replaces keys and aggregates with their columns, unless they use a name that has a new meaning."""
 
-        def replace(node: ast.Node) -> ast.Node | None:
+        def replace(node: ast.Node, shadowed: Set[str]) -> ast.Node | None:
             if not isinstance(node, ast.Expr):
                 self._reject_hidden(node, shadowed)
-                return None
+                return node if _is_isolated(node) else None
             if self._is_column(node, shadowed, in_subquery=in_subquery):
                 self._add(node)
                 return ast.Variable(node.start, node.end, self.items[signature(node)].name)
-            if local := _bound_by(node) - shadowed:
-                return self.rewrite(node, shadowed | local, in_subquery=in_subquery)
             if isinstance(node, ast.Subquery) and not in_subquery:
                 return self.rewrite(node, shadowed | _declared_in(node), in_subquery=True)
             return None
 
-        return cast("ast.Expr", transform(root, replace))
+        return transform_scoped(root, shadowed, replace)
 
 
 def extract_grouping(

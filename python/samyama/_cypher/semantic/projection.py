@@ -7,6 +7,7 @@ visible there. So the planner has to handle only one form.
 
 from __future__ import annotations
 
+from collections.abc import Set
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
@@ -16,26 +17,22 @@ from samyama._cypher.errors import CypherError
 from samyama._cypher.semantic import aggregation
 from samyama._cypher.semantic.group_by import NOT_A_KEY, extract_grouping
 from samyama._cypher.semantic.scope import Scope, Symbol
+from samyama._cypher.semantic.shadowing import ITERATIONS, transform_scoped, variables
 from samyama._cypher.semantic.types import INTEGER, Type
 from samyama._cypher.tree import pin_literals, signature, transform, walk
 
 if TYPE_CHECKING:
     from samyama._cypher.semantic.queries import Queries
 
-__all__ = ["Column", "Projections"]
+__all__ = ["EMPTY_ROW", "Column", "Projections"]
 
 #: A column: its name as shown, and the variable.
 Column = tuple[str, Symbol]
+#: The only column of a RETURN * that has no variables to return.
+EMPTY_ROW = "@@row"
 
-
-#: These expressions can shadow a column name, so they are not rewritten.
-_OWN_VARIABLES = (
-    ast.ListComprehension,
-    ast.Quantifier,
-    ast.Reduce,
-    ast.PatternComprehension,
-    ast.Subquery,
-)
+#: As in Neo4j, a projected expression is not recognized inside these.
+_SUBQUERIES = (ast.PatternComprehension, ast.Subquery)
 
 
 @dataclass(slots=True)
@@ -66,11 +63,22 @@ def _pin_significant_literals(clause: ast.Projection, rebound: set[str]) -> None
     After ``RETURN 2 - x AS x``, ``ORDER BY 2 - x`` repeats the item and means the old ``x``, unlike ``ORDER BY 5 - x``.
     """
     if any(
-        any(isinstance(node, ast.Variable) and node.name in rebound for node in walk(item))
-        and any(isinstance(node, ast.Literal) for node in walk(item))
+        variables(item) & rebound and any(isinstance(node, ast.Literal) for node in walk(item))
         for item in clause.items
     ):
         pin_literals(clause)
+
+
+def _substitute_in_iteration(state: _State, iteration: ast.Expr) -> ast.Expr:
+    """Replaces the projected expressions in a comprehension. There, a rebound name means the new variable."""
+
+    def replace(part: ast.Node, local: Set[str]) -> ast.Node | None:
+        item = state.written.get(signature(part)) if isinstance(part, ast.Expr) else None
+        if item is None or item.name in local or variables(part) & (local | state.rebound):
+            return part if isinstance(part, _SUBQUERIES) else None
+        return ast.Variable(part.start, part.end, item.name)
+
+    return transform_scoped(iteration, frozenset(), replace)
 
 
 class Projections:
@@ -123,6 +131,11 @@ class Projections:
         """Expands ``*`` to all variables in scope, except those that other items rebind."""
         if not clause.star:
             return
+        start = clause.start
+        if clause.is_counted and not scope.names and not clause.items:
+            row = ast.Item(start, start, ast.Literal(start, start, True), EMPTY_ROW, True)
+            clause.items, clause.star = [row], False
+            return
         # In a WHEN branch, `*` does not include the incoming variables.
         is_branch = any(symbol.name in self.analyser.replaceable for symbol in scope.outer.values())
         if not scope.names and (is_branch or not clause.items) and clause.is_return:
@@ -135,7 +148,6 @@ class Projections:
                 )
         # An item takes four times the memory of a list entry.
         self.analyser.pass_variables(clause, 4 * len(scope.names))
-        start = clause.start
         star_items = [
             ast.Item(start, start, ast.Variable(start, start, name), name, True)
             for name in sorted(scope.names.keys() - {item.name for item in clause.items})
@@ -246,10 +258,10 @@ class Projections:
             if isinstance(part, ast.Variable) and part.name in new:
                 return part
             item = state.written.get(signature(part)) if isinstance(part, ast.Expr) else None
-            if item is None or any(
-                isinstance(inner, ast.Variable) and inner.name in rebound for inner in walk(part)
-            ):
-                return part if isinstance(part, _OWN_VARIABLES) else None
+            if item is None or variables(part) & rebound:
+                if isinstance(part, ITERATIONS):
+                    return _substitute_in_iteration(state, part) if state.merges_rows else part
+                return part if isinstance(part, _SUBQUERIES) else None
             # The variables in the item have their unique names already, but ``part`` is still as written.
             if strict and not (
                 aggregation.is_simple_key(part) or aggregation.find_aggregate(part)  # type: ignore[arg-type]
