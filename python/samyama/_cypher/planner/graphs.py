@@ -192,17 +192,7 @@ def _body(
     pieces += context.pieces(at, part.end)
     if pieces and isinstance(pieces[0], str):
         pieces[0] = pieces[0].lstrip()
-    return [*_with_before_use(part), *pieces]
-
-
-def _with_before_use(part: ast.SingleQuery) -> list[str]:
-    """Returns the text of a WITH before USE, if it lists an import. It decides what ``*`` stands for."""
-    assert part.use is not None, "checked by the caller"
-    first = part.clauses[0]
-    if not isinstance(first, ast.Projection) or first.start > part.use.start:
-        return []
-    names = [item.name for item in first.items if item.name in part.imports]
-    return [f"WITH {_quoted(names)} "] if names else []
+    return pieces
 
 
 def _quoted(names: list[str]) -> str:

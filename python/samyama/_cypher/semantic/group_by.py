@@ -22,6 +22,9 @@ def is_grouped_column(name: str) -> bool:
 
 
 def _keys(analyser: Analyser, clause: ast.Projection) -> list[ast.Expr]:
+    if clause.group_by == [] and not find_aggregate(clause):
+        # As in Neo4j, only an aggregate returns a row for an empty input.
+        return [ast.Literal(clause.start, clause.start, True)]
     if not isinstance(clause.group_by, list):
         return [item.expression for item in clause.items if not find_aggregate(item.expression)]
     aliases = {item.name: item.expression for item in clause.items}

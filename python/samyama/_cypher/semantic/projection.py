@@ -123,6 +123,9 @@ class Projections:
             if clause.group_by
             else f"is not visible after the WITH{self.analyser.location(clause)}; add it to that WITH"
         )
+        if not clause.is_return:
+            # An imported variable stays one even if WITH lists it, so a later `*` does not include it.
+            names = {name: found for name, found in names.items() if found != scope.outer.get(name)}
         return scope.after_projection(names, e.UNDEFINED_VARIABLE, reason), columns
 
     # ---------------------------------------------------------------------------------------------------- items
