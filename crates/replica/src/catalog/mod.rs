@@ -210,7 +210,7 @@ impl SharedCatalog {
         self.current.load()
     }
 
-    /// Returns a channel with the version of the catalog.
+    /// Returns a channel with the version of the catalog. It changes once queries on `system` see that version.
     pub fn changes(&self) -> watch::Receiver<u128> {
         self.versions.subscribe()
     }
@@ -228,7 +228,21 @@ impl SharedCatalog {
     pub(crate) fn update(&self, graph: &Graph) {
         if graph.fingerprint() != self.load().version {
             self.current.store(Arc::new(SystemCatalog::of(graph)));
-            self.versions.send_replace(graph.fingerprint());
         }
+    }
+
+    /// Notifies [`SharedCatalog::changes`] that the view of the catalog has been published.
+    pub(crate) fn announce(&self) {
+        let version = self.load().version;
+        self.versions.send_if_modified(|announced| std::mem::replace(announced, version) != version);
+    }
+
+    /// Waits until queries on `system` see the first transaction of the cluster.
+    pub async fn wait_until_initialized(&self) {
+        let is_ready = |announced: &u128| {
+            let catalog = self.load();
+            catalog.is_initialized() && catalog.version == *announced
+        };
+        drop(self.changes().wait_for(is_ready).await);
     }
 }

@@ -175,6 +175,7 @@ impl Machine {
             let SnapshotState { view, applied, outcomes, .. } = &self.state;
             self.catalog.iter().for_each(|catalog| catalog.update(view));
             self.replica.publish(view.clone(), applied.unwrap_or(0), outcomes);
+            self.catalog.iter().for_each(|catalog| catalog.announce());
         }
         self.is_publishing = false;
     }

@@ -1,6 +1,8 @@
 //! Tests of entries, the fence, parts, keys and snapshots, on a real graph.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::task::{Context, Wake, Waker};
 
 use bytes::Bytes;
 use samyama_graph::{Draft, Effect, KeyId, LabelId, NodeId, TokenKind, Value};
@@ -9,6 +11,7 @@ use samyama_raft::version::FIRST_VERSION;
 use samyama_raft::{Applied, CommittedEntry, Leadership, LogIndex, StateMachine};
 
 use super::Machine;
+use crate::catalog::SharedCatalog;
 use crate::entry::{BodyReader, Entry, EntryBuilder, EntryItem, WriterEpoch};
 use crate::history::changes::CaptureMode;
 use crate::history::record::{Description, Origin};
@@ -342,6 +345,24 @@ fn a_small_entry_is_not_quick_if_it_can_touch_a_large_value() {
             machine.apply(batch);
         }
     }
+}
+
+#[test]
+fn a_new_catalog_is_announced_after_its_view() {
+    struct Observer(Arc<ReplicaState>, AtomicU64);
+    impl Wake for Observer {
+        fn wake(self: Arc<Self>) {
+            self.1.store(self.0.published().view.node_count(), Ordering::Relaxed);
+        }
+    }
+    let (replica, catalog) = (ReplicaState::new(), SharedCatalog::new());
+    let observer = Arc::new(Observer(Arc::clone(&replica), AtomicU64::new(0)));
+    let (mut changes, waker) = (catalog.changes(), Waker::from(Arc::clone(&observer)));
+    let mut changed = std::pin::pin!(changes.changed());
+    assert!(changed.as_mut().poll(&mut Context::from_waker(&waker)).is_pending());
+    let payload = entry(EPOCH, 1, &[label(), transaction(0)]);
+    Machine::new(replica, false).with_catalog(catalog).apply(vec![committed(1, LEADER, payload)]);
+    assert_eq!(observer.1.load(Ordering::Relaxed), 1, "the nodes in the view at the notification");
 }
 
 #[test]

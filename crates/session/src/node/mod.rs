@@ -199,8 +199,7 @@ impl NodeContext {
 
     /// Waits until this node has applied the first transaction of the cluster. Returns false if that takes too long.
     pub async fn wait_until_initialized(&self, timeout: Duration) -> bool {
-        let mut changes = self.shared_catalog().changes();
-        tokio::time::timeout(timeout, changes.wait_for(|_| self.catalog().is_initialized())).await.is_ok()
+        tokio::time::timeout(timeout, self.shared_catalog().wait_until_initialized()).await.is_ok()
     }
 
     pub fn shared_catalog(&self) -> &Arc<SharedCatalog> {
