@@ -609,6 +609,7 @@ class SingleQuery(Node):
     On a composite database, ``imports`` holds the outer variables that such a query can use. With ``keeps_imports``
     they stay visible to its end, as in ``CALL (name) { }``; without it, until its next WITH. With ``wrapped_in``,
     the other database evaluates the query as the body of that kind of expression, such as ``exists``.
+    ``grouping_keys`` has the start, end and variable of each expression in it that an outer GROUP BY has computed.
     """
 
     clauses: list[Clause]
@@ -616,6 +617,7 @@ class SingleQuery(Node):
     imports: list[str] = field(default_factory=list)
     keeps_imports: bool = False
     wrapped_in: str | None = None
+    grouping_keys: list[tuple[int, int, str]] = field(default_factory=list)
 
     @property
     def final_return(self) -> Projection | None:

@@ -46,6 +46,7 @@ BODIES = [
     "RETURN m {.a}",
     "RETURN m {.a} AS u",
     "RETURN m.a",
+    "MATCH (n:N) RETURN m.a AS u ORDER BY m.a",
     "RETURN t // a comment\n",
     "RETURN t /* a comment */ AS u",
     "MATCH (n:N) RETURN DISTINCT t",

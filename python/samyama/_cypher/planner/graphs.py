@@ -17,7 +17,6 @@ from samyama._cypher.planner.patterns import Patterns
 from samyama._cypher.planner.procedures import is_write as is_write_call
 from samyama._cypher.planner.projection import Column
 from samyama._cypher.planner.slots import is_volatile_call
-from samyama._cypher.semantic.group_by import is_grouped_column
 from samyama._cypher.semantic.projection import EMPTY_ROW
 from samyama._cypher.semantic.queries import WRITES
 from samyama._cypher.semantic.scope import display_name
@@ -175,17 +174,16 @@ def _body(
     A USE further inside names the same graph, and is omitted.
     """
     assert part.use is not None, "checked by the caller"
-    at, edits = max(part.start, part.use.end), list(edits)
-    # A key of an outer GROUP BY is imported as a value, without the variables that its text uses.
-    keys = set(filter(is_grouped_column, part.imports))
-    for node in walk(part):
-        if isinstance(node, ast.SingleQuery) and node.use is not None and node is not part:
-            edits.append((node.use.start, node.use.end, ""))
-        elif isinstance(node, ast.Variable) and node.name in keys and node.start >= at:
-            edits.append((node.start, node.end, _quoted([node.name])))
+    uses = (
+        node.use for node in walk(part) if isinstance(node, ast.SingleQuery) and node is not part
+    )
+    edits = [*edits, *((use.start, use.end, "") for use in uses if use)]
+    # Such a key is imported as a value, without the variables that its text uses.
+    edits += [(start, end, _quoted([name])) for start, end, name in part.grouping_keys]
     if (last := part.final_return) and display_name(last.items[0].name) == EMPTY_ROW:
         edits.append((last.start, last.start, f"WITH true AS {_quoted([EMPTY_ROW])} "))
     pieces: list[str | int] = []
+    at = max(part.start, part.use.end)
     for start, end, text in sorted(edits):
         pieces += [*context.pieces(at, start), *filter(None, [text])]
         at = end

@@ -8,17 +8,12 @@ from samyama._cypher import errors as e
 from samyama._cypher.semantic.aggregation import find_aggregate, is_aggregate
 from samyama._cypher.semantic.analyser import Analyser
 from samyama._cypher.semantic.shadowing import transform_scoped, variables
-from samyama._cypher.tree import children, pin_literals, signature
+from samyama._cypher.tree import children, pin_literals, signature, walk
 
-__all__ = ["NOT_A_KEY", "extract_grouping", "is_grouped_column"]
+__all__ = ["NOT_A_KEY", "extract_grouping"]
 
 NOT_A_KEY = "must be a key of GROUP BY, or be used in an aggregate"
 _COLUMN_MARK = "\0group"
-
-
-def is_grouped_column(name: str) -> bool:
-    """Returns whether a variable stands for an expression that GROUP BY has computed."""
-    return _COLUMN_MARK in name
 
 
 def _keys(analyser: Analyser, clause: ast.Projection) -> list[ast.Expr]:
@@ -56,6 +51,19 @@ def _declared_in(node: ast.Node) -> set[str]:
     elif isinstance(node, ast.Item) and node.aliased:
         names.add(node.name)
     return names
+
+
+def _record_keys(subquery: ast.Subquery) -> None:
+    """Records the replacements in each query after USE, because that is sent as text."""
+    for part in walk(subquery):
+        if isinstance(part, ast.SingleQuery) and part.use is not None:
+            part.grouping_keys = [
+                (node.start, node.end, node.name)
+                for node in walk(part)
+                if isinstance(node, ast.Variable)
+                and _COLUMN_MARK in node.name
+                and node.start >= part.use.end
+            ]
 
 
 class _Grouping:
@@ -104,7 +112,9 @@ class _Grouping:
                 self._add(node)
                 return ast.Variable(node.start, node.end, self.items[signature(node)].name)
             if isinstance(node, ast.Subquery) and not in_subquery:
-                return self.rewrite(node, shadowed | _declared_in(node), in_subquery=True)
+                self.rewrite(node, shadowed | _declared_in(node), in_subquery=True)
+                _record_keys(node)
+                return node
             return None
 
         return transform_scoped(root, shadowed, replace)
