@@ -69,14 +69,17 @@ def _pin_significant_literals(clause: ast.Projection, rebound: set[str]) -> None
         pin_literals(clause)
 
 
-def _substitute_in_iteration(state: _State, iteration: ast.Expr) -> ast.Expr:
+def _substitute_in_iteration(state: _State, iteration: ast.Expr, scope: Scope) -> ast.Expr:
     """Replaces the projected expressions in a comprehension. There, a rebound name means the new variable."""
 
     def replace(part: ast.Node, local: Set[str]) -> ast.Node | None:
         item = state.written.get(signature(part)) if isinstance(part, ast.Expr) else None
-        if item is None or item.name in local or variables(part) & (local | state.rebound):
+        if item is None or variables(part) & (local | state.rebound):
             return part if isinstance(part, _SUBQUERIES) else None
-        return ast.Variable(part.start, part.end, item.name)
+        # A column that a local variable shadows gets a second name, which no query can contain.
+        name = f"{item.name}\0shadowed" if item.name in local else item.name
+        scope.names[name] = scope.names[item.name]
+        return ast.Variable(part.start, part.end, name)
 
     return transform_scoped(iteration, frozenset(), replace)
 
@@ -219,7 +222,7 @@ class Projections:
             return Scope({**scope.names, **names}, scope.outer, scope.hidden)
         what = "DISTINCT" if state.clause.distinct else "an aggregate"
         reason = f"is not visible after a {state.keyword} with {what}, which does not project it"
-        return scope.after_projection(names, e.INACCESSIBLE_VARIABLE, reason)
+        return scope.after_projection(dict(names), e.INACCESSIBLE_VARIABLE, reason)
 
     def _order(self, state: _State, order_scope: Scope) -> None:
         for item in state.clause.order:
@@ -228,7 +231,9 @@ class Projections:
                 message = f"{aggregate.name}() cannot be used in ORDER BY: the {state.keyword} has no aggregate"
                 self.analyser.fail(aggregate, e.MISPLACED_AGGREGATE, message)
             strict = aggregate is not None
-            item.expression = self._substitute_projected(state, item.expression, strict=strict)
+            item.expression = self._substitute_projected(
+                state, item.expression, order_scope, strict=strict
+            )
             self._reject_unprojected(state, item.expression, order_scope)
             self.expressions.value(item.expression, order_scope)
 
@@ -246,7 +251,13 @@ class Projections:
         self.analyser.fail(aggregate, e.AGGREGATE_NOT_PROJECTED, message)
 
     def _substitute_projected(
-        self, state: _State, node: ast.Expr, *, strict: bool, prefers_new: bool = False
+        self,
+        state: _State,
+        node: ast.Expr,
+        scope: Scope,
+        *,
+        strict: bool,
+        prefers_new: bool = False,
     ) -> ast.Expr:
         """Replaces every part of an expression that is also projected with the projected variable.
 
@@ -263,7 +274,9 @@ class Projections:
             item = state.written.get(signature(part)) if isinstance(part, ast.Expr) else None
             if item is None or variables(part) & rebound:
                 if isinstance(part, ITERATIONS):
-                    return _substitute_in_iteration(state, part) if state.merges_rows else part
+                    return (
+                        _substitute_in_iteration(state, part, scope) if state.merges_rows else part
+                    )
                 return part if isinstance(part, _SUBQUERIES) else None
             # The variables in the item have their unique names already, but ``part`` is still as written.
             if strict and not (
@@ -289,7 +302,9 @@ class Projections:
                 with aggregation.argument(self.analyser, aggregate):
                     pass
             if state.merges_rows:
-                where = self._substitute_projected(state, where, strict=False, prefers_new=True)
+                where = self._substitute_projected(
+                    state, where, order_scope, strict=False, prefers_new=True
+                )
                 state.clause.where = where
             self.expressions.predicate(where, order_scope)
 
