@@ -243,6 +243,6 @@ impl SharedCatalog {
             let catalog = self.load();
             catalog.is_initialized() && catalog.version == *announced
         };
-        drop(self.changes().wait_for(is_ready).await);
+        let _ = self.changes().wait_for(is_ready).await;
     }
 }
