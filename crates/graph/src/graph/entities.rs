@@ -6,6 +6,7 @@ use smallvec::SmallVec;
 use super::draft::{label_fact, property_fact, relationship_fact};
 use super::size::VALUE_BYTES;
 use crate::fingerprint::{Fact, FactHasher};
+use crate::index::index_keys_with;
 use crate::index::schema_catalog::Numbers;
 use crate::limits::IDS_MAX;
 use crate::store::properties::PropertyStore;
@@ -164,11 +165,7 @@ impl Graph {
         });
         if !indexes.is_empty() {
             let entries_with_key = |properties: &Properties| {
-                let mut entries = self.entries_in(&indexes, properties);
-                entries.retain(|(number, entry)| {
-                    self.indexes.get(*number).is_some_and(|index| index.key_contains(entry, key))
-                });
-                entries
+                self.entries_by(&indexes, |definition| index_keys_with(definition, properties, key))
             };
             let mut properties = self.indexed_properties(&indexes, self.store(fact), id);
             let removed = entries_with_key(&properties);

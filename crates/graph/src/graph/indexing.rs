@@ -204,10 +204,19 @@ impl Graph {
     }
 
     pub(crate) fn entries_in(&self, indexes: &Numbers, properties: &Properties) -> IndexEntryKeys {
+        self.entries_by(indexes, |definition| index_keys(definition, properties))
+    }
+
+    /// Returns an entry for each key that `keys_of` returns for these indexes, unless the index is populating.
+    pub(crate) fn entries_by(
+        &self,
+        indexes: &Numbers,
+        keys_of: impl Fn(&IndexDefinition) -> SmallVec<IndexKey, 1>,
+    ) -> IndexEntryKeys {
         let mut entries = IndexEntryKeys::new();
         for number in indexes.iter().filter(|number| !self.is_populating(IndexId(**number))) {
             let Some(index) = self.indexes.get(*number) else { continue };
-            entries.extend(index_keys(&index.definition, properties).into_iter().map(|key| (*number, key)));
+            entries.extend(keys_of(&index.definition).into_iter().map(|key| (*number, key)));
         }
         entries
     }

@@ -58,6 +58,19 @@ pub(crate) fn index_keys(definition: &IndexDefinition, properties: &Properties) 
     }
 }
 
+/// Returns those [`index_keys`] that depend on `key`, which is one of the index's property keys.
+pub(crate) fn index_keys_with(
+    definition: &IndexDefinition,
+    properties: &Properties,
+    key: KeyId,
+) -> SmallVec<IndexKey, 1> {
+    match definition.kind {
+        // Each field has its own index key.
+        IndexKind::Fulltext { .. } => index_keys(definition, &[(key, property(properties, key))]),
+        _ => index_keys(definition, properties),
+    }
+}
+
 #[derive(Clone)]
 pub(crate) struct Index {
     pub(crate) definition: IndexDefinition,
@@ -230,16 +243,6 @@ impl Index {
     fn field_of<'k>(&mut self, key: &'k IndexKey) -> Option<(&mut InvertedIndex, &'k Value)> {
         let [Equivalent(Value::Integer(field)), Equivalent(value)] = &key[..] else { return None };
         Some((self.fields.get_mut(*field as usize)?, value))
-    }
-
-    /// Returns whether one of its keys contains a property. A full-text index has a key for each field.
-    pub(crate) fn key_contains(&self, key: &IndexKey, property: KeyId) -> bool {
-        match (&self.definition.kind, &key[..]) {
-            (IndexKind::Fulltext { .. }, [Equivalent(Value::Integer(field)), _]) => {
-                self.definition.keys.get(*field as usize) == Some(&property)
-            }
-            _ => self.definition.keys.contains(&property),
-        }
     }
 
     /// Returns the number of entries and the number of distinct keys.
