@@ -430,6 +430,8 @@ class Projection(Clause):
     where: Expr | None
     #: It was written as LET, whose items must be new variables.
     is_let: bool = False
+    #: It was written as WITH.
+    is_with: bool = False
     #: The keys of GROUP BY, or True for ALL. The semantic analysis moves them into a preceding WITH.
     group_by: list[Expr] | bool = False
     #: It ends EXISTS or COUNT, which need no column. Set by the semantic analysis.
@@ -624,6 +626,12 @@ class SingleQuery(Node):
         """The last clause, if it is a RETURN."""
         last = self.clauses[-1]
         return last if isinstance(last, Projection) and last.is_return else None
+
+    @property
+    def importing_with(self) -> Projection | None:
+        """The first clause, if it is a WITH. In a CALL without a list of variables, it imports those that it names."""
+        first = self.clauses[0]
+        return first if isinstance(first, Projection) and first.is_with else None
 
 
 @dataclass(slots=True)

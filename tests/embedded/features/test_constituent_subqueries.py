@@ -6,8 +6,10 @@ import pytest
 
 import samyama
 from samyama._cypher.semantic.signatures import FUNCTIONS
+from samyama._engine.config.schema import Load, Settings
 from samyama.errors import SamyamaError
 
+LOAD = "LOAD CSV FROM 'file:///a.csv' AS row"
 OUTER = "UNWIND [1, 2] AS t WITH t, {a: t} AS m, 'x' AS `a b`"
 #: BODY stands for a query, which may begin with USE.
 SUBQUERIES = [
@@ -88,7 +90,9 @@ BODIES = [
 
 @pytest.fixture(scope="module")
 def database(tmp_path_factory: pytest.TempPathFactory) -> Iterator[samyama.Database]:
-    with samyama.open(tmp_path_factory.mktemp("constituent")) as database:
+    (files := tmp_path_factory.mktemp("csv")).joinpath("a.csv").write_text("a\nb\n")
+    settings = Settings(load=Load(csv_directory=str(files)))
+    with samyama.open(tmp_path_factory.mktemp("constituent"), settings=settings) as database:
         database.execute_query("CREATE (:N {v: 1}), (:N {v: 1}), (:N {v: 3})")
         database.execute_query("CREATE COMPOSITE DATABASE whole WAIT")
         database.execute_query("CREATE ALIAS whole.part FOR DATABASE neo4j")
@@ -181,9 +185,23 @@ def test_a_key_label_or_string_does_not_import_a_node_of_its_name(
     ],
 )
 def test_the_position_in_a_file_does_not_cross_use(database: samyama.Database, query: str) -> None:
-    query = query.replace("LOAD", "LOAD CSV FROM 'file:///a.csv' AS row")
     with pytest.raises(SamyamaError, match="pass its value in a variable"):
-        database.execute_query(query, database_="whole")
+        database.execute_query(query.replace("LOAD", LOAD), database_="whole")
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        "USE whole.part LOAD RETURN linenumber() AS line",
+        "CALL () { USE whole.part LOAD RETURN linenumber() AS line } RETURN line",
+        "LOAD CALL () { USE whole.part RETURN 1 AS one } RETURN linenumber() AS line",
+        "LOAD LET at = linenumber() CALL (at) { USE whole.part RETURN at AS line } RETURN line",
+    ],
+)
+def test_the_position_in_a_file_is_known_on_its_side_of_use(
+    database: samyama.Database, query: str
+) -> None:
+    assert outcome(database, "whole", query.replace("LOAD", LOAD)) == [{"line": 1}, {"line": 2}]
 
 
 def test_a_function_that_calls_a_lookup_by_id_needs_a_graph_too() -> None:

@@ -130,9 +130,9 @@ class Clauses(Matching):
         group_by = self.accept_words("GROUP", "BY") and self._grouping_keys()
         order, skip, limit = self.order_skip_limit()
         where = self.expression() if not is_return and self.accept_word("WHERE") else None
-        return ast.Projection(
-            0, 0, is_return, distinct, star, items, order, skip, limit, where, group_by=group_by
-        )
+        clause = ast.Projection(0, 0, is_return, distinct, star, items, order, skip, limit, where)
+        clause.is_with, clause.group_by = not is_return, group_by
+        return clause
 
     def _grouping_keys(self) -> list[ast.Expr] | bool:
         if self.is_op("(") and self.is_op(")", 1):

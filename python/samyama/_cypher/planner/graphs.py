@@ -81,9 +81,9 @@ def plan_on_graph(
         input=source,
         graph=lowering.lower(graph),
         by_element_id=part.use.function == "graph.byelementid",
-        text=_text(context, part, [display_name(name) for name, _, _ in columns]),
+        text=_text(context, part, [name for name, _, _ in columns]),
         parameters=sorted(parameters),
-        imports=[f"@@{display_name(name)}" for name in part.imports],
+        imports=[_parameter_for(name) for name in part.imports],
         values=[p.Slot(names[name]) for name in part.imports],
         slots=slots,
         writes=is_write,
@@ -132,16 +132,17 @@ def _text(context: Context, part: ast.SingleQuery, columns: list[str]) -> list[s
         body = _body(context, part, [])
     if part.wrapped_in:
         before, after = _WRAPPERS[part.wrapped_in]
-        items = ", ".join(f"`@@row` AS `@@{number}`" for number in range(len(columns) or 1))
-        body = [before, *body, f"{after} AS `@@row` RETURN {items}"]
+        items = ", ".join(f"`@@value` AS `@@{number}`" for number in range(len(columns) or 1))
+        body = [before, *body, f"{after} AS `@@value` RETURN {items}"]
     if not part.imports:
         return body
-    names = [display_name(name) for name in part.imports]
-    bound = ", ".join(f"${quoted_name('@@' + name)} AS {quoted_name(name)}" for name in names)
+    bound = ", ".join(
+        f"${quoted_name(_parameter_for(name))} AS {_quoted([name])}" for name in part.imports
+    )
     if not part.keeps_imports:
         return [f"WITH {bound} ", *body]
     suffix = f" }} RETURN {_quoted(columns)}" if columns else " }"
-    return [f"WITH {bound} CALL ({_quoted(names)}) {{ ", *body, suffix]
+    return [f"WITH {bound} CALL ({_quoted(part.imports)}) {{ ", *body, suffix]
 
 
 def _unreturnable_projection(part: ast.SingleQuery) -> ast.Projection | None:
@@ -178,7 +179,7 @@ def _body(
         node.use for node in walk(part) if isinstance(node, ast.SingleQuery) and node is not part
     )
     edits = [*edits, *((use.start, use.end, "") for use in uses if use)]
-    # Such a key is imported as a value, without the variables that its text uses.
+    # A key of an enclosing GROUP BY is imported as a value, without the variables that its text uses.
     edits += [(start, end, _quoted([name])) for start, end, name in part.grouping_keys]
     if (last := part.final_return) and display_name(last.items[0].name) == EMPTY_ROW:
         edits.append((last.start, last.start, f"WITH true AS {_quoted([EMPTY_ROW])} "))
@@ -191,6 +192,10 @@ def _body(
     if pieces and isinstance(pieces[0], str):
         pieces[0] = pieces[0].lstrip()
     return pieces
+
+
+def _parameter_for(imported: str) -> str:
+    return f"@@{display_name(imported)}"
 
 
 def _quoted(names: list[str]) -> str:

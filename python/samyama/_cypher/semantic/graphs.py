@@ -43,8 +43,7 @@ def find_graphs(analyser: Analyser, statement: ast.Statement, composite: str) ->
         return _check_single_graph(analyser.text, statement)
     if isinstance(statement.body, ast.Query):
         statement.database = None
-        _Composite(analyser, composite).check_outside_use(statement.body)
-        _check_csv_positions(analyser, statement.body)
+        _Composite(analyser, composite, statement.body).check_outside_use(statement.body)
     elif isinstance(statement.body, ast.CreateSchema | ast.Drop) and statement.database in (
         None,
         composite,
@@ -85,34 +84,14 @@ def _fail_without_graph(analyser: Analyser, node: ast.Node) -> None:
     analyser.fail(node, e.NO_GRAPH_SELECTED, message)
 
 
-def _check_csv_positions(analyser: Analyser, query: ast.Query) -> None:
-    """Rejects ``linenumber()`` and ``file()`` on the other side of a USE from their LOAD CSV."""
-    if not any(isinstance(node, ast.LoadCsv) for node in walk(query)):
-        return
-    sides: list[ast.Node] = [query]
-    for side in sides:
-        is_loading, stack = False, [side]
-        while stack:
-            node = stack.pop()
-            if side is query and isinstance(node, ast.SingleQuery) and node.use is not None:
-                sides.append(node)
-                continue
-            is_loading |= isinstance(node, ast.LoadCsv)
-            name = node.name.lower() if isinstance(node, ast.Call) else ""
-            if name in signatures.CSV_POSITION and not is_loading:
-                message = (
-                    f"{name}() cannot see a LOAD CSV on the other side of USE;"
-                    " pass its value in a variable"
-                )
-                analyser.fail(node, e.NOT_SUPPORTED, message)
-            stack += reversed(children(node))
-
-
 class _Composite:
     """Checks a query on a composite database."""
 
-    def __init__(self, analyser: Analyser, name: str) -> None:
+    def __init__(self, analyser: Analyser, name: str, query: ast.Query) -> None:
         self.analyser, self.name = analyser, name
+        self._has_csv = any(isinstance(node, ast.LoadCsv) for node in walk(query))
+        #: The queries with USE that have begun a LOAD CSV, by identity. None stands for the parts outside USE.
+        self._loading: set[int | None] = set()
 
     def check_outside_use(self, node: ast.Node) -> None:
         """Checks the parts outside any USE."""
@@ -129,6 +108,7 @@ class _Composite:
             if procedure is not None and procedure.is_write:
                 _fail_without_graph(self.analyser, node)
         self._check_batches(node)
+        self._check_csv_position(node, None)
         for child in children(node):
             self.check_outside_use(child)
 
@@ -136,6 +116,7 @@ class _Composite:
         """Checks a query that runs entirely on one graph."""
         for node in walk(part):
             self._check_batches(node)
+            self._check_csv_position(node, id(part))
             if not isinstance(node, ast.SingleQuery) or node.use is None or node is part:
                 continue
             assert part.use is not None, "checked by the caller"
@@ -152,4 +133,13 @@ class _Composite:
                 "CALL { } IN TRANSACTIONS is not supported on composite databases:"
                 " run it on the database that it changes"
             )
+            self.analyser.fail(node, e.NOT_SUPPORTED, message)
+
+    def _check_csv_position(self, node: ast.Node, side: int | None) -> None:
+        """Rejects ``linenumber()`` and ``file()`` on the other side of a USE from their LOAD CSV."""
+        if isinstance(node, ast.LoadCsv):
+            self._loading.add(side)
+        name = node.name.lower() if isinstance(node, ast.Call) else ""
+        if name in signatures.CSV_POSITION and self._has_csv and side not in self._loading:
+            message = f"{name}() cannot see a LOAD CSV on the other side of USE; pass its value in a variable"
             self.analyser.fail(node, e.NOT_SUPPORTED, message)

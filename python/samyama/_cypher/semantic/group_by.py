@@ -36,8 +36,7 @@ def _is_isolated(node: ast.Node) -> bool:
     """Returns whether a node is a CALL { } that sees only the variables that it imports by name."""
     if not isinstance(node, ast.CallSubquery) or node.import_all:
         return False
-    firsts = (part.clauses[0] for part in node.query.parts)
-    has_star = any(isinstance(first, ast.Projection) and first.star for first in firsts)
+    has_star = any(part.importing_with and part.importing_with.star for part in node.query.parts)
     return node.imports is not None or not has_star
 
 

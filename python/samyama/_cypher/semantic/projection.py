@@ -19,7 +19,7 @@ from samyama._cypher.semantic.group_by import NOT_A_KEY, extract_grouping
 from samyama._cypher.semantic.scope import Scope, Symbol
 from samyama._cypher.semantic.shadowing import ITERATIONS, transform_scoped, variables
 from samyama._cypher.semantic.types import INTEGER, Type
-from samyama._cypher.tree import pin_literals, signature, transform, walk
+from samyama._cypher.tree import pin_literals, signature, walk
 
 if TYPE_CHECKING:
     from samyama._cypher.semantic.queries import Queries
@@ -69,19 +69,11 @@ def _pin_significant_literals(clause: ast.Projection, rebound: set[str]) -> None
         pin_literals(clause)
 
 
-def _substitute_in_iteration(state: _State, iteration: ast.Expr, scope: Scope) -> ast.Expr:
-    """Replaces the projected expressions in a comprehension. There, a rebound name means the new variable."""
-
-    def replace(part: ast.Node, local: Set[str]) -> ast.Node | None:
-        item = state.written.get(signature(part)) if isinstance(part, ast.Expr) else None
-        if item is None or variables(part) & (local | state.rebound):
-            return part if isinstance(part, _SUBQUERIES) else None
-        # A column that a local variable shadows gets a second name, which no query can contain.
-        name = f"{item.name}\0shadowed" if item.name in local else item.name
-        scope.names[name] = scope.names[item.name]
-        return ast.Variable(part.start, part.end, name)
-
-    return transform_scoped(iteration, frozenset(), replace)
+def _declare_alias(scope: Scope, name: str) -> str:
+    """Gives a column that a local variable shadows a second name, which no query can contain."""
+    alias = f"{name}\0shadowed"
+    scope.names[alias] = scope.names[name]
+    return alias
 
 
 class Projections:
@@ -222,6 +214,7 @@ class Projections:
             return Scope({**scope.names, **names}, scope.outer, scope.hidden)
         what = "DISTINCT" if state.clause.distinct else "an aggregate"
         reason = f"is not visible after a {state.keyword} with {what}, which does not project it"
+        # The aliases of shadowed columns must not reach the next clause.
         return scope.after_projection(dict(names), e.INACCESSIBLE_VARIABLE, reason)
 
     def _order(self, state: _State, order_scope: Scope) -> None:
@@ -263,21 +256,25 @@ class Projections:
 
         ``strict`` is set for an expression with an aggregate. Only variables, properties and aggregates can appear
         there. With ``prefers_new``, a part that uses a name which the clause rebinds is not replaced, because the
-        name means the new variable.
+        name means the new variable. That always holds in a comprehension, which is searched only if rows were merged.
         """
         new = {item.name for item in state.clause.items}
         rebound = state.rebound if prefers_new else set()
 
-        def replace(part: ast.Node) -> ast.Node | None:
+        def replace(part: ast.Node, local: Set[str]) -> ast.Node | None:
             if isinstance(part, ast.Variable) and part.name in new:
                 return part
             item = state.written.get(signature(part)) if isinstance(part, ast.Expr) else None
-            if item is None or variables(part) & rebound:
-                if isinstance(part, ITERATIONS):
-                    return (
-                        _substitute_in_iteration(state, part, scope) if state.merges_rows else part
-                    )
-                return part if isinstance(part, _SUBQUERIES) else None
+            if item is None or variables(part) & (local | rebound):
+                if not isinstance(part, ITERATIONS):
+                    return part if isinstance(part, _SUBQUERIES) else None
+                if not state.merges_rows:
+                    return part
+                if prefers_new:
+                    return None
+                return self._substitute_projected(
+                    state, part, scope, strict=False, prefers_new=True
+                )
             # The variables in the item have their unique names already, but ``part`` is still as written.
             if strict and not (
                 aggregation.is_simple_key(part) or aggregation.find_aggregate(part)  # type: ignore[arg-type]
@@ -287,11 +284,10 @@ class Projections:
                     " project this expression with an alias and use that"
                 )
                 self.analyser.fail(part, e.AMBIGUOUS_GROUPING, message)
-            return ast.Variable(part.start, part.end, item.name)
+            name = _declare_alias(scope, item.name) if item.name in local else item.name
+            return ast.Variable(part.start, part.end, name)
 
-        found = transform(node, replace)
-        assert isinstance(found, ast.Expr), "rewriting an expression yields an expression"
-        return found
+        return transform_scoped(node, frozenset(), replace)
 
     def _where(self, state: _State, order_scope: Scope) -> None:
         where = state.clause.where

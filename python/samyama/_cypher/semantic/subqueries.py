@@ -103,10 +103,7 @@ class Subqueries:
                 # everything.
                 message = "A composed query needs CALL (names) { }, which imports variables for all of its parts"
                 self.analyser.fail(inner, e.BAD_IMPORT, message)
-        first = part.clauses[0]
-        word = self.analyser.text[first.start : first.start + 4]
-        if word.upper() != "WITH" or not isinstance(first, ast.Projection):
-            # The parser turns LET, FILTER, ORDER BY and LIMIT into a WITH too, but these import nothing.
+        if (first := part.importing_with) is None:
             return {}
         names = [i.expression.name for i in first.items if isinstance(i.expression, ast.Variable)]
         named = {name: symbol for name in names if (symbol := scope.find(name)) is not None}
