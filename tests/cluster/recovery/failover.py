@@ -46,6 +46,14 @@ def _hung_file_system(cluster: Cluster) -> Iterator[Node]:
     disk.remove()
 
 
+@contextmanager
+def _blocked_log(cluster: Cluster) -> Iterator[Node]:
+    with injected(cluster, fault := BlockedLog()) as node:
+        yield node
+        # A background thread writes the log, possibly after the client has its response.
+        wait_until("a blocked write to the log", fault.evidence, TIMEOUT_S)
+
+
 STALLS: dict[str, Callable[[Cluster], AbstractContextManager[Node]]] = {
     "serving threads": lambda cluster: injected(cluster, StuckThreads("serve")),
     "planner": lambda cluster: injected(cluster, StuckThreads("planner")),
@@ -82,7 +90,7 @@ def time_write(cluster: Cluster, faulty: Node) -> float:
 
 def main(rounds: int) -> None:
     kinds = STALLS | {
-        "log reader": lambda cluster: injected(cluster, BlockedLog()),
+        "log reader": _blocked_log,
         "whole process": lambda cluster: injected(cluster, Pause()),
     }
     with faulty_cluster(3) as cluster:

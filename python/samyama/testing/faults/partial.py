@@ -53,25 +53,30 @@ class _PartialFault(Fault):
         self.name = f"{name} {choice.__name__.removeprefix('pick_')}"
         self._choice, self._offset, self._value = choice, _KNOB.size * _KNOBS.index(knob), value
         self.nodes: list[Node] = []
+        self._final_hits: list[int] = []
 
-    def _set(self, node: Node, value: int) -> int:
-        """Return the number of calls that the previous value has affected."""
-        with Path(node.environment[_VARIABLE]).open("r+b") as file:
-            _, hits = _KNOB.unpack_from(file.read(), self._offset)
-            file.seek(self._offset)
-            file.write(_KNOB.pack(value, 0))
-        return int(hits)
+    def _set(self, value: int) -> None:
+        for node in self.nodes:
+            with Path(node.environment[_VARIABLE]).open("r+b") as file:
+                file.seek(self._offset)
+                file.write(_KNOB.pack(value, 0))
+
+    def _read_hits(self) -> list[int]:
+        """Return how many calls the current value has affected on each node."""
+        controls = (Path(node.environment[_VARIABLE]).read_bytes() for node in self.nodes)
+        return [_KNOB.unpack_from(control, self._offset)[1] for control in controls]
 
     def begin(self, cluster: Cluster, random: random.Random) -> None:
-        self.nodes = self._choice(instrument(cluster), random)
-        for node in self.nodes:
-            self._set(node, self._value)
+        self.nodes, self._final_hits = self._choice(instrument(cluster), random), []
+        self._set(self._value)
 
     def end(self) -> None:
-        self._hits = [self._set(node, 0) for node in self.nodes]
+        self._final_hits = self._read_hits()
+        self._set(0)
 
     def evidence(self) -> str:
-        return f"calls affected: {self._hits}" if any(self._hits) else ""
+        hits = self._final_hits or self._read_hits()
+        return f"calls affected: {hits}" if any(hits) else ""
 
 
 class ClockJump(_PartialFault):
