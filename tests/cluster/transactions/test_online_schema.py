@@ -68,6 +68,18 @@ SCHEDULES = {
         a: CREATE FULLTEXT INDEX FOR (n:T) ON EACH [n.s]
         a: CREATE (:T {s: apoc.text.repeat('word ', 20000)}) -> !combines a schema change
     """,
+    "no index can turn a schema change into a bulk write": """
+        a: CREATE (:T {s: apoc.text.repeat('word ', 20000)})
+        a: CREATE INDEX FOR (n:T) ON n.v
+        auto: CREATE FULLTEXT INDEX FOR (n:T) ON EACH [n.s] -> waits
+        a: commit
+        auto: ...
+    """,
+    "an index that a transaction has not seen makes long text a bulk write": """
+        a: CREATE (:T {s: apoc.text.repeat('word ', 20000)})
+        auto: CREATE FULLTEXT INDEX FOR (n:T) ON EACH [n.s]
+        a: CREATE INDEX FOR (n:T) ON n.v -> !combines a schema change
+    """,
     "a constraint catches up with a large commit": """
         a: CREATE CONSTRAINT FOR (n:T) REQUIRE n.v IS UNIQUE
         auto: UNWIND range(999, 6000) AS i CREATE (:T {v: i})
