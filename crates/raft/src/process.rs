@@ -454,6 +454,14 @@ impl RaftProcess {
         self.inner.runtime.block_on(system.inner.announce_exit(&Request::Crashing));
     }
 
+    /// Notifies the other members that this process is stopping, so that they transfer no leadership to it.
+    /// Resolves when they have responded or timed out.
+    pub async fn announce_stop(&self) {
+        self.inner.health.set_stopping();
+        let Some((system, _)) = self.inner.members.lock().system.clone() else { return };
+        drop(self.inner.runtime.spawn(Arc::clone(&system.inner).announce_health()).await);
+    }
+
     /// Returns whether another member has announced a crash at or after `since`.
     pub fn has_crashed_since(&self, node: MemberId, since: Instant) -> bool {
         let members = self.inner.members.lock();

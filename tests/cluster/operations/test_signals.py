@@ -4,12 +4,16 @@ import os
 import signal
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
+from tests.cluster.steady import STEADY
 
+from samyama._client.admin import Admin
+from samyama.errors import SamyamaError
 from samyama.testing import Cluster, wait_until
-from samyama.testing.bolt import BoltConnection
+from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 
 pytestmark = pytest.mark.cluster
 
@@ -88,3 +92,24 @@ def test_a_node_under_nohup_outlives_its_terminal(tmp_path: Path) -> None:
             assert "the node has stopped" in process.stderr.read()
         finally:
             process.kill()
+
+
+def test_a_stopping_node_receives_no_leadership() -> None:
+    def rejects_statements() -> bool:
+        try:
+            idle.run("RETURN 1")
+        except BoltFailure, ConnectionLost:
+            return True
+        return False
+
+    with Cluster(3, settings=STEADY) as cluster, ThreadPoolExecutor() as threads:
+        leader, stopping = cluster.leader(), cluster.followers()[0]
+        with BoltConnection(stopping.bolt) as busy, BoltConnection(stopping.bolt) as idle:
+            # The open transaction keeps the node running for its grace period.
+            busy.begin()
+            busy.run("RETURN 1")
+            exit_code = threads.submit(stopping.stop)
+            wait_until("the shutdown", rejects_statements, 120)
+            with pytest.raises(SamyamaError, match="the target is unreachable, stopping"):
+                Admin(leader.http).transfer_leadership(stopping.id)
+        assert exit_code.result() == 0

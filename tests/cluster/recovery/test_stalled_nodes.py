@@ -110,7 +110,9 @@ def test_leadership_returns_only_to_a_node_that_has_started() -> None:
             query(cluster, f"CREATE DATABASE {name} WAIT", "system")
         cluster.wait_converged(TIMEOUT_S)
         placements = {entry.name: entry for entry in cluster.node(1).status().placements}
-        (node := cluster.node(placements["quick"].preferred_leader)).stop()
+        node = cluster.node(placements["quick"].preferred_leader)
+        wait_until("its leadership", lambda: cluster.leader(database="quick") is node, TIMEOUT_S)
+        node.stop()
         leader = cluster.wait_for_leader(node.id, TIMEOUT_S, database="quick")
         disk = FailingDisk(node)
         node.environment["FAILING_DISK_BELOW"] += "groups/3/snapshots/"

@@ -41,6 +41,7 @@ pub struct NodeHealth {
     pub(crate) disk: Option<Arc<dyn Disk>>,
     is_stalled: AtomicBool,
     is_cut_off: AtomicBool,
+    is_stopping: AtomicBool,
     is_out_of_memory: AtomicBool,
     /// The evidence that this node's disk was rolled back.
     pub(crate) rollback: OnceLock<String>,
@@ -67,6 +68,7 @@ struct PeerHealth {
     failures: u32,
     is_cut_off: bool,
     is_stalled: bool,
+    is_stopping: bool,
     is_out_of_memory: bool,
     is_rolled_back: bool,
     probation_until: Duration,
@@ -117,6 +119,11 @@ impl NodeHealth {
         self.is_cut_off.store(is_cut_off, Ordering::Relaxed);
     }
 
+    /// A node that is stopping receives no leadership.
+    pub(crate) fn set_stopping(&self) {
+        self.is_stopping.store(true, Ordering::Relaxed);
+    }
+
     /// While a node is out of memory, its peers reject the growth of the databases that it replicates.
     pub fn set_out_of_memory(&self, is_out_of_memory: bool) {
         self.is_out_of_memory.store(is_out_of_memory, Ordering::Relaxed);
@@ -163,6 +170,11 @@ impl NodeHealth {
         self.peer(node).is_down
     }
 
+    /// Returns whether a peer has announced that it is stopping, and has not started again.
+    pub fn is_stopping(&self, node: MemberId) -> bool {
+        self.peer(node).is_stopping
+    }
+
     pub fn is_unreachable(&self, node: MemberId) -> bool {
         self.peer(node).failures >= UNREACHABLE_FAILURES
     }
@@ -180,7 +192,7 @@ impl NodeHealth {
 
     /// While `system` has no leader, all nodes are cut off, and a transfer would only abort transactions.
     pub(crate) fn may_lead(&self, node: MemberId) -> bool {
-        !self.is_unfit(node) && !self.peer(node).is_cut_off
+        !self.is_unfit(node) && !self.peer(node).is_cut_off && !self.is_stopping(node)
     }
 
     pub(crate) fn is_on_probation<T: Runtime>(&self, node: MemberId) -> bool {
@@ -233,6 +245,7 @@ impl NodeHealth {
                 .map(|epoch_us| epoch_us.saturating_add(signed_us(T::lease_clock()))),
             is_stalled: self.is_stalled.load(Ordering::Relaxed),
             is_cut_off: self.is_cut_off(),
+            is_stopping: self.is_stopping.load(Ordering::Relaxed),
             is_out_of_memory: self.is_out_of_memory.load(Ordering::Relaxed),
             is_rolled_back: self.rollback.get().is_some(),
         }
@@ -271,7 +284,7 @@ impl NodeHealth {
         (peer.is_down, peer.is_stalled, peer.is_rolled_back) =
             (false, report.is_stalled, report.is_rolled_back);
         (peer.has_reported, peer.failures, peer.is_cut_off) = (true, 0, report.is_cut_off);
-        peer.is_out_of_memory = report.is_out_of_memory;
+        (peer.is_out_of_memory, peer.is_stopping) = (report.is_out_of_memory, report.is_stopping);
         if report.is_stalled {
             peer.probation_until = now + PROBATION;
         }

@@ -46,8 +46,7 @@ pub(super) async fn check_peers<T: Runtime>(system: Arc<MemberState<T>>) {
         drop(T::Rt::timeout(INTERVAL, leader.changed()).await);
     };
     let message = health.disk.as_ref().map_or(reason.clone(), |disk| mark_rejected(&**disk, &reason));
-    join_all(system.cluster_membership.others().into_iter().map(|node| Arc::clone(&system).check_peer(node)))
-        .await;
+    Arc::clone(&system).announce_health().await;
     system.fail(Fatal::Disk(message));
 }
 
@@ -117,6 +116,12 @@ pub(super) async fn check_log<T: Runtime>(inner: Arc<MemberState<T>>) {
 }
 
 impl<T: Runtime> MemberState<T> {
+    /// Sends this node's report to all peers now, and waits until they have responded or timed out.
+    pub(crate) async fn announce_health(self: Arc<Self>) {
+        let others = self.cluster_membership.others();
+        join_all(others.into_iter().map(|node| Arc::clone(&self).check_peer(node))).await;
+    }
+
     async fn check_peer(self: Arc<Self>, node: MemberId) {
         let (request, requested_at) = (Request::Health(self.health.report::<T>(node)), T::lease_clock());
         match self.call(node, Channel::Read, &request, RESPONSE_TIMEOUT).await.map(Response::decode) {

@@ -126,7 +126,9 @@ impl<T: Runtime> MemberState<T> {
     pub(crate) async fn transfer_to_voter_with_space(&self) {
         let status = status::collect(self);
         let ttl = Duration::from_millis(self.config.election_timeout_ms_max);
-        for member in status.members.iter().filter(|member| member.voter && member.lag_entries == Some(0)) {
+        let voters =
+            status.members.iter().filter(|member| member.voter && !self.health.is_stopping(member.id));
+        for member in voters.filter(|member| member.lag_entries == Some(0)) {
             let response = self.call(member.id, Channel::Heartbeat, &Request::DiskSpace, ttl).await;
             if !matches!(response.map(Response::decode), Ok(Ok(Response::DiskSpace { has_space: true }))) {
                 continue;

@@ -93,4 +93,6 @@ pub struct HealthReport {
     pub is_cut_off: bool,
     /// Whether it is above its memory limit.
     pub is_out_of_memory: bool,
+    /// Whether it is shutting down gracefully.
+    pub is_stopping: bool,
 }

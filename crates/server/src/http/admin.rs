@@ -159,8 +159,8 @@ async fn transfer(database: Option<Arc<Database>>, to: Option<u64>) -> Response<
         Err(ReadError::Timeout) => error_response(
             StatusCode::GATEWAY_TIMEOUT,
             &format!(
-                "leadership transfer timed out after {TRANSFER_TIMEOUT:?}: the target is unreachable, stalled or \
-                 lagging"
+                "leadership transfer timed out after {TRANSFER_TIMEOUT:?}: the target is unreachable, stopping, \
+                 stalled or lagging"
             ),
             None,
         ),

@@ -28,7 +28,7 @@ use samyama_base::ticks::Ticker;
 use samyama_config::Config;
 use samyama_graph::View;
 use samyama_memory::{MemoryPool, run_measurements};
-use samyama_raft::{GroupId, RaftProcess};
+use samyama_raft::{GroupId, NodeHealth, RaftProcess};
 use samyama_replica::catalog::{SYSTEM, SharedCatalog};
 use samyama_session::compile::frontend::Frontend;
 use samyama_session::compile::planner::Planner;
@@ -304,6 +304,9 @@ impl Node {
     /// Other members keep forwarding while this node is the leader, then replay their open transactions on
     /// the next one.
     async fn drain(&self) {
+        // Otherwise the next leader may return leadership to this node, as its preferred leader. The timeout
+        // is for a stalled consensus thread.
+        let _ = tokio::time::timeout(TRANSFER_TIMEOUT, self.node_context.announce_stop()).await;
         self.node_context.mark_stopping();
         let deadline = Instant::now() + DRAIN_TIMEOUT;
         while self.node_context.registry.busy_clients() > 0 && Instant::now() < deadline {
@@ -313,16 +316,18 @@ impl Node {
         tokio::time::sleep(DRAIN_POLL_INTERVAL).await;
         // Transfer concurrently, because there may be hundreds.
         let databases = self.node_context.databases();
-        join_all(databases.iter().map(|database| transfer_leadership(database))).await;
+        join_all(databases.iter().map(|database| transfer_leadership(database, self.node_context.health())))
+            .await;
     }
 }
 
-/// Transfers leadership of a database, if this node is the leader and has a peer.
-async fn transfer_leadership(database: &Database) {
+/// Transfers leadership of a database, if this node is the leader and another voter keeps running.
+async fn transfer_leadership(database: &Database, health: Option<&NodeHealth>) {
     let (raft, database) = (&database.raft, &*database.name);
     let status = raft.status();
     let is_leader = status.leader == Some(status.id);
-    if is_leader && status.members.iter().filter(|member| member.voter).count() > 1 {
+    let keeps_running = |id| id != status.id && health.is_some_and(|health| !health.is_stopping(id));
+    if is_leader && status.members.iter().any(|member| member.voter && keeps_running(member.id)) {
         raft.member().inspect(|member| member.unpin_leadership());
         match raft.transfer_leadership(None, TRANSFER_TIMEOUT).await {
             Ok(node) => tracing::info!(database, node, "leadership transferred"),

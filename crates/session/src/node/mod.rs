@@ -388,6 +388,13 @@ impl NodeContext {
         self.raft.iter().for_each(RaftProcess::announce_crash);
     }
 
+    /// See [`RaftProcess::announce_stop`].
+    pub async fn announce_stop(&self) {
+        if let Some(raft) = &self.raft {
+            raft.announce_stop().await;
+        }
+    }
+
     pub fn mark_stopping(&self) {
         self.stopping.store(true, Ordering::Release);
     }
