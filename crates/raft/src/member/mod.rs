@@ -503,8 +503,12 @@ impl<T: Runtime> Member<T> {
         // If openraft's `shutdown` is dropped while it waits, all later calls of openraft panic. A separate
         // task survives cancellation of the caller.
         let raft = self.inner.raft.clone();
-        if let Err(error) = T::Rt::spawn(async move { raft.shutdown().await }).await.and_then(|ended| ended) {
-            tracing::warn!("consensus did not shut down cleanly: {error}");
+        let ended = T::Rt::spawn(async move { raft.shutdown().await });
+        match T::Rt::timeout(LOG_CLOSE_TIMEOUT, ended).await {
+            Ok(Ok(Ok(()))) => {}
+            Ok(Ok(Err(error)) | Err(error)) => tracing::warn!("consensus did not shut down cleanly: {error}"),
+            // It waits until its vote is durable, and ends after that.
+            Err(_) => tracing::warn!("consensus did not shut down in time: the disk may be hung"),
         }
         for task in self.inner.tasks.lock().drain(..) {
             task.abort();
