@@ -17,6 +17,7 @@ __all__ = [
     "signature",
     "transform",
     "variable_names",
+    "variables",
     "walk",
 ]
 
@@ -147,6 +148,11 @@ def variable_names(node: ast.Node) -> Sequence[str]:
         case ast.Hint():
             return node.variables
     return ()
+
+
+def variables(root: ast.Node) -> set[str]:
+    """Returns the ``variable_names`` of a node and of all nodes below it."""
+    return {name for node in walk(root) for name in variable_names(node)}
 
 
 #: A longer chain of one logical operator becomes a balanced tree, so that it does not nest deeply.

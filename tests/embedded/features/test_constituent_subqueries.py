@@ -176,6 +176,14 @@ def test_a_key_label_or_string_does_not_import_a_node_of_its_name(
     assert outcome(database, "whole", query) == [{"count": 0}]
 
 
+def test_a_shadowed_column_is_imported_once(database: samyama.Database) -> None:
+    query = (
+        "UNWIND [{v: 1}, {v: 3}] AS a WITH DISTINCT a.v AS b"
+        " WHERE any(b IN [1] WHERE b = a.v) AND EXISTS { USE whole.part MATCH ({v: b}) } RETURN b"
+    )
+    assert outcome(database, "whole", query) == [{"b": 1}]
+
+
 @pytest.mark.parametrize(
     "query",
     [

@@ -7,7 +7,7 @@ from samyama._cypher import plan as p
 from samyama._cypher.planner.context import Context, Names
 from samyama._cypher.planner.expressions import Lowering, has_subplan, slots_of
 from samyama._cypher.planner.patterns import Patterns
-from samyama._cypher.tree import label_parts, path_parts, pin_literals, signature, walk
+from samyama._cypher.tree import label_parts, path_parts, pin_literals, signature, variables, walk
 
 __all__ = ["plan_write"]
 
@@ -63,12 +63,8 @@ def _run_subqueries(
     new = {name for name in declared if name is not None and name not in names}
 
     def is_early(value: ast.Expr) -> bool:
-        nodes = list(walk(value))
-        return any(isinstance(node, _SUBQUERIES) for node in nodes) and not any(
-            (isinstance(node, ast.Variable) and node.name in new)
-            or (isinstance(node, _PARTS) and node.variable in new)
-            for node in nodes
-        )
+        has_subquery = any(isinstance(node, _SUBQUERIES) for node in walk(value))
+        return has_subquery and not variables(value) & new
 
     maps = [part.properties for part in parts if isinstance(part.properties, ast.MapLiteral)]
     early = [value for properties in maps for value in properties.values if is_early(value)]

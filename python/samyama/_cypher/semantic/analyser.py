@@ -129,7 +129,7 @@ class Analyser:
         Raises: CypherError: there is none. If an earlier clause has hidden the variable, the
         message says which.
         """
-        symbol = scope.names.get(name) or scope.outer.get(name)
+        symbol = scope.find(name)
         if symbol is not None:
             return symbol
         if name in scope.hidden:

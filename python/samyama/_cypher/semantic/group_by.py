@@ -7,8 +7,8 @@ from samyama._cypher import ast
 from samyama._cypher import errors as e
 from samyama._cypher.semantic.aggregation import find_aggregate, is_aggregate
 from samyama._cypher.semantic.analyser import Analyser
-from samyama._cypher.semantic.shadowing import transform_scoped, variables
-from samyama._cypher.tree import children, pin_literals, signature, walk
+from samyama._cypher.semantic.shadowing import transform_scoped
+from samyama._cypher.tree import children, pin_literals, signature, variable_names, variables, walk
 
 __all__ = ["NOT_A_KEY", "extract_grouping"]
 
@@ -40,16 +40,21 @@ def _is_isolated(node: ast.Node) -> bool:
     return node.imports is not None or not has_star
 
 
-def _declared_in(node: ast.Node) -> set[str]:
+def _declared_in(node: ast.Node, visible: Set[str]) -> set[str]:
+    """Returns the variables that a query or a pattern declares, without those local to one of its expressions."""
+    if isinstance(node, ast.Expr):
+        return set()
     if isinstance(node, ast.CallSubquery) and _is_isolated(node):
         returned = node.query.parts[0].final_return
         return {item.name for item in returned.items} if returned else set()
-    names = {name for child in children(node) for name in _declared_in(child)}
+    names = {name for child in children(node) for name in _declared_in(child, visible)}
     if isinstance(node, ast.Unwind):
         names.add(node.variable)
     elif isinstance(node, ast.Item) and node.aliased:
         names.add(node.name)
-    return names
+    elif isinstance(node, ast.ProcedureCall):
+        names.update(variable for _, variable in node.yields or ())
+    return names | set(variable_names(node)) - visible
 
 
 def _record_keys(subquery: ast.Subquery) -> None:
@@ -69,7 +74,7 @@ class _Grouping:
     def __init__(
         self, analyser: Analyser, at: int, keys: list[ast.Expr], visible: Set[str]
     ) -> None:
-        self._analyser, self._at = analyser, at
+        self._analyser, self._at, self._visible = analyser, at, visible
         self._hidden = visible - {key.name for key in keys if isinstance(key, ast.Variable)}
         self.items: dict[Any, ast.Item] = {}
         # The count makes the clause group its rows even if the query has no aggregate.
@@ -97,8 +102,8 @@ class _Grouping:
             return not in_subquery
         if signature(node) not in self.items:
             return False
-        used = variables(node)
-        return not used & shadowed and (not in_subquery or bool(used & self._hidden))
+        read = {part.name for part in walk(node) if isinstance(part, ast.Variable)}
+        return not variables(node) & shadowed and (not in_subquery or bool(read & self._hidden))
 
     def rewrite(self, root: ast.Expr, shadowed: Set[str], *, in_subquery: bool = False) -> ast.Expr:
         """Replaces keys and aggregates with their columns, unless they use a name that has a new meaning."""
@@ -110,11 +115,17 @@ class _Grouping:
             if self._is_column(node, shadowed, in_subquery=in_subquery):
                 self._add(node)
                 return ast.Variable(node.start, node.end, self.items[signature(node)].name)
+            if not isinstance(node, ast.Subquery | ast.PatternComprehension):
+                return None
+            body = node.query if isinstance(node, ast.Subquery) else node.path
+            inside = shadowed | _declared_in(body, self._visible)
             if isinstance(node, ast.Subquery) and not in_subquery:
-                self.rewrite(node, shadowed | _declared_in(node), in_subquery=True)
+                self.rewrite(node, inside, in_subquery=True)
                 _record_keys(node)
                 return node
-            return None
+            return (
+                None if inside == shadowed else self.rewrite(node, inside, in_subquery=in_subquery)
+            )
 
         return transform_scoped(root, shadowed, replace)
 

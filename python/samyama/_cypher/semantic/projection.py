@@ -17,9 +17,9 @@ from samyama._cypher.errors import CypherError
 from samyama._cypher.semantic import aggregation
 from samyama._cypher.semantic.group_by import NOT_A_KEY, extract_grouping
 from samyama._cypher.semantic.scope import Scope, Symbol
-from samyama._cypher.semantic.shadowing import ITERATIONS, transform_scoped, variables
+from samyama._cypher.semantic.shadowing import ITERATIONS, transform_scoped
 from samyama._cypher.semantic.types import INTEGER, Type
-from samyama._cypher.tree import pin_literals, signature, walk
+from samyama._cypher.tree import pin_literals, signature, variables, walk
 
 if TYPE_CHECKING:
     from samyama._cypher.semantic.queries import Queries
@@ -57,23 +57,19 @@ class _State:
         return "RETURN" if self.clause.is_return else "WITH"
 
 
-def _pin_significant_literals(clause: ast.Projection, rebound: set[str]) -> None:
+def _pin_significant_literals(state: _State) -> None:
     """Prevents plan reuse if name resolution depends on literal values.
 
     After ``RETURN 2 - x AS x``, ``ORDER BY 2 - x`` repeats the item and means the old ``x``, unlike ``ORDER BY 5 - x``.
+    After rows were merged, a pattern that does not repeat an item declares the old variables anew.
     """
-    if any(
-        variables(item) & rebound and any(isinstance(node, ast.Literal) for node in walk(item))
-        for item in clause.items
-    ):
-        pin_literals(clause)
-
-
-def _declare_alias(scope: Scope, name: str) -> str:
-    """Gives a column that a local variable shadows a second name, which no query can contain."""
-    alias = f"{name}\0shadowed"
-    scope.names[alias] = scope.names[name]
-    return alias
+    for item in state.clause.items:
+        kinds = {type(node) for node in walk(item)}
+        is_ambiguous = variables(item) & state.rebound or (
+            state.merges_rows and ast.PathPattern in kinds
+        )
+        if is_ambiguous and ast.Literal in kinds:
+            pin_literals(state.clause)
 
 
 class Projections:
@@ -98,7 +94,7 @@ class Projections:
         rebound = {item.name for item in clause.items if not item.is_passed_on}
         state = _State(clause, grouped, written, rebound)
         if clause.order or (is_looked_up and state.merges_rows):
-            _pin_significant_literals(clause, rebound)
+            _pin_significant_literals(state)
         columns = self._items(state, scope)
         names = {item.name: symbol for item, (_, symbol) in zip(clause.items, columns, strict=True)}
         order_scope = self._order_by_scope(state, scope, names)
@@ -214,8 +210,7 @@ class Projections:
             return Scope({**scope.names, **names}, scope.outer, scope.hidden)
         what = "DISTINCT" if state.clause.distinct else "an aggregate"
         reason = f"is not visible after a {state.keyword} with {what}, which does not project it"
-        # The aliases of shadowed columns must not reach the next clause.
-        return scope.after_projection(dict(names), e.INACCESSIBLE_VARIABLE, reason)
+        return scope.after_projection(names, e.INACCESSIBLE_VARIABLE, reason)
 
     def _order(self, state: _State, order_scope: Scope) -> None:
         for item in state.clause.order:
@@ -284,7 +279,7 @@ class Projections:
                     " project this expression with an alias and use that"
                 )
                 self.analyser.fail(part, e.AMBIGUOUS_GROUPING, message)
-            name = _declare_alias(scope, item.name) if item.name in local else item.name
+            name = scope.alias(item.name) if item.name in local else item.name
             return ast.Variable(part.start, part.end, name)
 
         return transform_scoped(node, frozenset(), replace)

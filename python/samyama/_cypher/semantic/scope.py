@@ -57,6 +57,8 @@ class Scope:
     names: dict[str, Symbol] = field(default_factory=dict)
     outer: dict[str, Symbol] = field(default_factory=dict)
     hidden: dict[str, tuple[Problem, str]] = field(default_factory=dict)
+    #: See ``alias``. These are not passed on to a subquery or to the next clause.
+    aliases: dict[str, Symbol] = field(default_factory=dict)
 
     @property
     def size(self) -> int:
@@ -64,14 +66,20 @@ class Scope:
         return len(self.names) + len(self.outer)
 
     def find(self, name: str) -> Symbol | None:
-        return self.names.get(name) or self.outer.get(name)
+        return self.names.get(name) or self.outer.get(name) or self.aliases.get(name)
+
+    def alias(self, name: str) -> str:
+        """Returns a second name for a variable, which no local variable can shadow."""
+        alias = f"{name}{_MARK}shadowed"
+        self.aliases[alias] = self.names[name]
+        return alias
 
     def visible(self) -> dict[str, Symbol]:
         """Returns all variables that can be used here."""
         return self.outer | self.names
 
     def copy(self) -> Scope:
-        return Scope(dict(self.names), self.outer, self.hidden)
+        return Scope(dict(self.names), self.outer, self.hidden, self.aliases)
 
     def after_projection(self, names: dict[str, Symbol], problem: Problem, reason: str) -> Scope:
         """Returns the scope after a clause that passes on only ``names``."""

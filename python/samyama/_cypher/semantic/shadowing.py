@@ -4,17 +4,12 @@ from collections.abc import Callable, Set
 from typing import cast
 
 from samyama._cypher import ast
-from samyama._cypher.tree import transform, walk
+from samyama._cypher.tree import transform
 
-__all__ = ["ITERATIONS", "transform_scoped", "variables"]
+__all__ = ["ITERATIONS", "transform_scoped"]
 
 #: The expressions that bind a variable to each element of a list.
 ITERATIONS = (ast.ListComprehension, ast.Quantifier, ast.Reduce)
-
-
-def variables(root: ast.Node) -> set[str]:
-    """Returns the names of all variable expressions below a node."""
-    return {node.name for node in walk(root) if isinstance(node, ast.Variable)}
 
 
 def transform_scoped(
