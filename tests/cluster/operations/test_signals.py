@@ -4,7 +4,9 @@ import os
 import signal
 import subprocess
 import sys
+import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -14,6 +16,7 @@ from samyama._client.admin import Admin
 from samyama.errors import SamyamaError
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
+from samyama.testing.faults.disk import FailingDisk
 
 pytestmark = pytest.mark.cluster
 
@@ -113,3 +116,57 @@ def test_a_stopping_node_receives_no_leadership() -> None:
             with pytest.raises(SamyamaError, match="the target is unreachable, stopping"):
                 Admin(leader.http).transfer_leadership(stopping.id)
         assert exit_code.result() == 0
+
+
+def test_a_stopping_node_passes_on_a_leadership_that_it_was_about_to_receive() -> None:
+    raft = {"election_timeout_ms_min": 10_000, "election_timeout_ms_max": 20_000}
+    settings = {"raft": raft, "limits": {"commit_timeout_ms": 60_000}}
+    with (
+        closing(Cluster(3, settings=settings)) as cluster,
+        ThreadPoolExecutor() as threads,
+    ):
+        disks = {node: FailingDisk(node) for node in cluster}
+        cluster.start()
+        leader, stopping = cluster.leader(), cluster.followers()[0]
+        cluster.wait_converged()
+        # The others cannot store their votes, so the election continues until the shutdown has begun.
+        del disks[stopping]
+        for disk in disks.values():
+            disk.delay("fdatasync", 3_600_000)
+        threads.submit(Admin(leader.http).transfer_leadership, stopping.id)
+        wait_until("the election", lambda: stopping.status().role == "candidate", 120)
+        exit_code = threads.submit(stopping.stop)
+        time.sleep(0.3)
+        for disk in disks.values():
+            disk.heal()
+        assert exit_code.result() == 0
+        assert 'leadership transferred database="neo4j"' in stopping.log_text()
+
+
+def test_a_stopping_leader_sends_the_remaining_rows_of_a_forwarded_write() -> None:
+    with Cluster(3, settings=STEADY) as cluster, ThreadPoolExecutor() as threads:
+        leader = cluster.leader()
+        with (
+            cluster.driver(cluster.followers()[0]) as driver,
+            driver.session(fetch_size=10) as session,
+        ):
+            # The rows are too large to be stored for a retry on the next leader.
+            rows = session.run(
+                "UNWIND range(1, 100) AS i CREATE (n {text: $text}) RETURN n", text="x" * 1_000
+            )
+            rows.peek()
+            exit_code = threads.submit(leader.stop)
+            cluster.wait_for_leader(other_than=leader.id)
+            time.sleep(0.3)
+            assert len(list(rows)) == 100
+        assert exit_code.result() == 0
+
+
+@pytest.mark.long
+def test_a_leader_with_a_hung_disk_stops() -> None:
+    with closing(Cluster(3, settings=STEADY)) as cluster:
+        disks = {node: FailingDisk(node) for node in cluster}
+        cluster.start()
+        disks[leader := cluster.leader()].delay("fdatasync", 3_600_000)
+        leader.stop(timeout_s=300)
+        assert "the disk may be hung" in leader.log_text()

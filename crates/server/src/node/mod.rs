@@ -8,6 +8,7 @@
 //!   the pool of the same runtime.
 //! - The `samyama-planner` threads compile queries.
 
+mod drain;
 mod embedded;
 mod huge_pages;
 mod system_log;
@@ -16,9 +17,8 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use futures_util::future::join_all;
 use parking_lot::Mutex;
 use samyama_base::directory::reserve_standard_streams;
 use samyama_base::failpoints;
@@ -28,7 +28,7 @@ use samyama_base::ticks::Ticker;
 use samyama_config::Config;
 use samyama_graph::View;
 use samyama_memory::{MemoryPool, run_measurements};
-use samyama_raft::{GroupId, NodeHealth, RaftProcess};
+use samyama_raft::{GroupId, RaftProcess};
 use samyama_replica::catalog::{SYSTEM, SharedCatalog};
 use samyama_session::compile::frontend::Frontend;
 use samyama_session::compile::planner::Planner;
@@ -53,7 +53,7 @@ use self::system_log::{Inbound, RaftThread, SystemLog, open_log};
 use crate::encryption::Encryption;
 use crate::http::{self, Handlers, HttpState};
 use crate::initial_user::ensure_initial_user;
-use crate::limits::{DRAIN_POLL_INTERVAL, DRAIN_TIMEOUT, THREAD_EXIT_TIMEOUT, TRANSFER_TIMEOUT};
+use crate::limits::THREAD_EXIT_TIMEOUT;
 use crate::replicas::load::{early_service, load_databases};
 use crate::replicas::reconciler;
 use crate::scrub::Scrubber;
@@ -271,7 +271,7 @@ impl Node {
         self.node_context.lifecycle.start_draining();
         threads.serving.block_on(async {
             if drain {
-                self.drain().await;
+                drain::drain(&self.node_context).await;
             }
             // A server must stop quickly, and runs long enough to finish its snapshots.
             let is_healthy = self.node_context.lifecycle.failure().is_none();
@@ -298,41 +298,6 @@ impl Node {
         tracing::info!(node = self.node_context.settings.node, "the node has stopped");
         logging::flush(&self.node_context);
         self.node_context.lifecycle.end(Ok(()));
-    }
-
-    /// Gives in-progress work a grace period, then transfers leadership. Local clients cannot start new work.
-    /// Other members keep forwarding while this node is the leader, then replay their open transactions on
-    /// the next one.
-    async fn drain(&self) {
-        // Otherwise the next leader may return leadership to this node, as its preferred leader. The timeout
-        // is for a stalled consensus thread.
-        let _ = tokio::time::timeout(TRANSFER_TIMEOUT, self.node_context.announce_stop()).await;
-        self.node_context.mark_stopping();
-        let deadline = Instant::now() + DRAIN_TIMEOUT;
-        while self.node_context.registry.busy_clients() > 0 && Instant::now() < deadline {
-            tokio::time::sleep(DRAIN_POLL_INTERVAL).await;
-        }
-        // The last responses may not have been flushed yet.
-        tokio::time::sleep(DRAIN_POLL_INTERVAL).await;
-        // Transfer concurrently, because there may be hundreds.
-        let databases = self.node_context.databases();
-        join_all(databases.iter().map(|database| transfer_leadership(database, self.node_context.health())))
-            .await;
-    }
-}
-
-/// Transfers leadership of a database, if this node is the leader and another voter keeps running.
-async fn transfer_leadership(database: &Database, health: Option<&NodeHealth>) {
-    let (raft, database) = (&database.raft, &*database.name);
-    let status = raft.status();
-    let is_leader = status.leader == Some(status.id);
-    let keeps_running = |id| id != status.id && health.is_some_and(|health| !health.is_stopping(id));
-    if is_leader && status.members.iter().any(|member| member.voter && keeps_running(member.id)) {
-        raft.member().inspect(|member| member.unpin_leadership());
-        match raft.transfer_leadership(None, TRANSFER_TIMEOUT).await {
-            Ok(node) => tracing::info!(database, node, "leadership transferred"),
-            Err(error) => tracing::warn!(database, %error, "leadership transfer failed"),
-        }
     }
 }
 

@@ -6,7 +6,7 @@
 
 mod listings;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, RandomState};
 use std::ops::Range;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
@@ -461,6 +461,20 @@ impl SessionRegistry {
             activity.info.forwarded_by.is_none() && activity.current.lock().is_some()
         };
         self.sessions().iter().filter(|activity| is_busy(activity)).count()
+    }
+
+    /// Returns the numbers of the forwarded auto-commit statements in progress. Unlike an explicit transaction, one
+    /// that has committed cannot be replayed to get the rest of its rows.
+    pub fn forwarded_statements(&self) -> BTreeSet<u64> {
+        let number = |activity: &Arc<SessionActivity>| {
+            let current = activity.current.lock();
+            current.as_ref().filter(|current| !current.is_explicit).map(|current| current.number)
+        };
+        self.sessions()
+            .iter()
+            .filter(|activity| activity.info.forwarded_by.is_some())
+            .filter_map(number)
+            .collect()
     }
 }
 
