@@ -7,6 +7,7 @@ from samyama._cypher import ast
 from samyama._cypher import errors as e
 from samyama._cypher.semantic.aggregation import find_aggregate, is_aggregate
 from samyama._cypher.semantic.analyser import Analyser
+from samyama._cypher.semantic.scope import Scope
 from samyama._cypher.semantic.shadowing import transform_scoped
 from samyama._cypher.tree import children, pin_literals, signature, variable_names, variables, walk
 
@@ -50,7 +51,7 @@ def _declared_in(node: ast.Node, visible: Set[str]) -> set[str]:
     names = {name for child in children(node) for name in _declared_in(child, visible)}
     if isinstance(node, ast.Unwind):
         names.add(node.variable)
-    elif isinstance(node, ast.Item) and node.aliased:
+    elif isinstance(node, ast.Item) and node.aliased and not node.is_passed_on:
         names.add(node.name)
     elif isinstance(node, ast.ProcedureCall):
         names.update(variable for _, variable in node.yields or ())
@@ -71,11 +72,13 @@ def _record_keys(subquery: ast.Subquery) -> None:
 
 
 class _Grouping:
-    def __init__(
-        self, analyser: Analyser, at: int, keys: list[ast.Expr], visible: Set[str]
-    ) -> None:
-        self._analyser, self._at, self._visible = analyser, at, visible
-        self._hidden = visible - {key.name for key in keys if isinstance(key, ast.Variable)}
+    def __init__(self, analyser: Analyser, at: int, keys: list[ast.Expr], scope: Scope) -> None:
+        self._analyser, self._at, self._visible = analyser, at, scope.visible().keys()
+        self._hidden = scope.names.keys() - {
+            key.name for key in keys if isinstance(key, ast.Variable)
+        }
+        #: The names that the clause has rebound by the time it evaluates the expression.
+        self.renamed: Set[str] = frozenset()
         self.items: dict[Any, ast.Item] = {}
         # The count makes the clause group its rows even if the query has no aggregate.
         for expression in (*keys, ast.Call(at, at, "count", [], star=True)):
@@ -86,62 +89,69 @@ class _Grouping:
         name = node.name if isinstance(node, ast.Variable) else name
         self.items.setdefault(signature(node), ast.Item(node.start, node.end, node, name, True))
 
-    def _reject_hidden(self, node: ast.Node, shadowed: Set[str]) -> None:
-        """A pattern would declare a hidden variable anew, and match the whole graph."""
-        if (
-            isinstance(node, ast.NodePattern | ast.RelationshipPattern)
-            and node.variable in self._hidden - shadowed
-        ):
-            self._analyser.fail(
-                node, e.UNDEFINED_VARIABLE, f"Variable `{node.variable}` {NOT_A_KEY}"
-            )
-
-    def _is_column(self, node: ast.Expr, shadowed: Set[str], *, in_subquery: bool) -> bool:
-        """A subquery has its own aggregates, and constants where no variable is allowed."""
-        if is_aggregate(node):
-            return not in_subquery
-        if signature(node) not in self.items:
-            return False
-        read = {part.name for part in walk(node) if isinstance(part, ast.Variable)}
-        return not variables(node) & shadowed and (not in_subquery or bool(read & self._hidden))
-
-    def rewrite(self, root: ast.Expr, shadowed: Set[str], *, in_subquery: bool = False) -> ast.Expr:
+    def rewrite(self, root: ast.Expr) -> ast.Expr:
         """Replaces keys and aggregates with their columns, unless they use a name that has a new meaning."""
+        return self._rewrite(root, frozenset(), frozenset(), in_subquery=False)
 
-        def replace(node: ast.Node, shadowed: Set[str]) -> ast.Node | None:
+    def _rewrite(
+        self, root: ast.Expr, iterated: Set[str], declared: Set[str], *, in_subquery: bool
+    ) -> ast.Expr:
+        """The enclosing iterations bind ``iterated``, and the enclosing subqueries and patterns ``declared``."""
+
+        def replace(node: ast.Node, iterated: Set[str]) -> ast.Node | None:
             if not isinstance(node, ast.Expr):
-                self._reject_hidden(node, shadowed)
+                self._reject_hidden(node, iterated)
                 return node if _is_isolated(node) else None
-            if self._is_column(node, shadowed, in_subquery=in_subquery):
+            if self._is_column(node, iterated | declared, in_subquery=in_subquery):
                 self._add(node)
                 return ast.Variable(node.start, node.end, self.items[signature(node)].name)
             if not isinstance(node, ast.Subquery | ast.PatternComprehension):
                 return None
             body = node.query if isinstance(node, ast.Subquery) else node.path
-            inside = shadowed | _declared_in(body, self._visible)
+            inside = declared | _declared_in(body, self._visible)
             if isinstance(node, ast.Subquery) and not in_subquery:
-                self.rewrite(node, inside, in_subquery=True)
+                self._rewrite(node, iterated, inside, in_subquery=True)
                 _record_keys(node)
                 return node
-            return (
-                None if inside == shadowed else self.rewrite(node, inside, in_subquery=in_subquery)
+            if inside == declared:
+                return None
+            return self._rewrite(node, iterated, inside, in_subquery=in_subquery)
+
+        return transform_scoped(root, iterated, replace)
+
+    def _reject_hidden(self, node: ast.Node, iterated: Set[str]) -> None:
+        """A pattern would declare a hidden variable anew, and match the whole graph.
+
+        A subquery that declares the name is no exception, because the pattern may precede that declaration.
+        """
+        if (
+            isinstance(node, ast.NodePattern | ast.RelationshipPattern)
+            and node.variable in self._hidden - iterated - self.renamed
+        ):
+            self._analyser.fail(
+                node, e.UNDEFINED_VARIABLE, f"Variable `{node.variable}` {NOT_A_KEY}"
             )
 
-        return transform_scoped(root, shadowed, replace)
+    def _is_column(self, node: ast.Expr, local: Set[str], *, in_subquery: bool) -> bool:
+        """A subquery has its own aggregates, and constants where no variable is allowed."""
+        if is_aggregate(node):
+            return not in_subquery and not variables(node) & local
+        if signature(node) not in self.items or variables(node) & (local | self.renamed):
+            return False
+        read = {part.name for part in walk(node) if isinstance(part, ast.Variable)}
+        return not in_subquery or bool(read & self._hidden)
 
 
-def extract_grouping(
-    analyser: Analyser, clause: ast.Projection, visible: Set[str]
-) -> ast.Projection:
+def extract_grouping(analyser: Analyser, clause: ast.Projection, scope: Scope) -> ast.Projection:
     """Returns the WITH, and changes ``clause`` to use its columns."""
     pin_literals(clause)
-    grouping = _Grouping(analyser, clause.start, _keys(analyser, clause), visible)
+    grouping = _Grouping(analyser, clause.start, _keys(analyser, clause), scope)
     for item in clause.items:
-        item.expression = grouping.rewrite(item.expression, set())
-    renamed = {item.name for item in clause.items if not item.is_passed_on}
+        item.expression = grouping.rewrite(item.expression)
+    grouping.renamed = {item.name for item in clause.items if not item.is_passed_on}
     for key in clause.order:
-        key.expression = grouping.rewrite(key.expression, renamed)
-    clause.where, clause.group_by = clause.where and grouping.rewrite(clause.where, renamed), False
+        key.expression = grouping.rewrite(key.expression)
+    clause.where, clause.group_by = clause.where and grouping.rewrite(clause.where), False
     return ast.Projection(
         clause.start,
         clause.end,

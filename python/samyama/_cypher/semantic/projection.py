@@ -70,6 +70,7 @@ def _pin_significant_literals(state: _State) -> None:
         )
         if is_ambiguous and ast.Literal in kinds:
             pin_literals(state.clause)
+            return
 
 
 class Projections:
@@ -81,7 +82,7 @@ class Projections:
         if not isinstance(clause, ast.Projection) or clause.group_by is False:
             return scope
         self._expand_star(clause, scope)
-        checked.append(grouping := extract_grouping(self.analyser, clause, scope.names.keys()))
+        checked.append(grouping := extract_grouping(self.analyser, clause, scope))
         return self.project(grouping, scope)[0]
 
     def project(self, clause: ast.Projection, scope: Scope) -> tuple[Scope, list[Column]]:
