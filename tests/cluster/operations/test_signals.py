@@ -143,23 +143,27 @@ def test_a_stopping_node_passes_on_a_leadership_that_it_was_about_to_receive() -
         assert 'leadership transferred database="neo4j"' in stopping.log_text()
 
 
-def test_a_stopping_leader_sends_the_remaining_rows_of_a_forwarded_write() -> None:
-    with Cluster(3, settings=STEADY) as cluster, ThreadPoolExecutor() as threads:
-        leader = cluster.leader()
-        with (
-            cluster.driver(cluster.followers()[0]) as driver,
-            driver.session(fetch_size=10) as session,
-        ):
+@pytest.mark.parametrize("is_stopping", [True, False])
+def test_a_former_leader_sends_the_remaining_rows_of_a_forwarded_write(is_stopping: bool) -> None:
+    with Cluster(3, settings=STEADY, links=True) as cluster, ThreadPoolExecutor() as threads:
+        leader, (forwarding, other) = cluster.leader(), cluster.followers()
+        with cluster.driver(forwarding) as driver, driver.session(fetch_size=60) as session:
             # The rows are too large to be stored for a retry on the next leader.
             rows = session.run(
                 "UNWIND range(1, 100) AS i CREATE (n {text: $text}) RETURN n", text="x" * 1_000
             )
             rows.peek()
-            exit_code = threads.submit(leader.stop)
-            cluster.wait_for_leader(other_than=leader.id)
+            # This exceeds the grace period for a leader that has failed.
+            cluster.links.delay(forwarding.id, leader.id, 150)
+            if is_stopping:
+                threads.submit(leader.stop)
+            else:
+                Admin(leader.http).transfer_leadership(other.id)
+            wait_until(
+                "the transfer", lambda: forwarding.status().leader not in (None, leader.id), 120
+            )
             time.sleep(0.3)
             assert len(list(rows)) == 100
-        assert exit_code.result() == 0
 
 
 @pytest.mark.long

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use samyama_api::{Failure, OutputMemory, PullReply, RecordSink, TransactionOptions, codes, gql};
-use samyama_base::watch;
 use samyama_bolt::client::{ClientError, Response};
 use samyama_exec::SharedMemory;
 use samyama_graph::{Map, Value};
@@ -14,11 +13,11 @@ use samyama_raft::{LogIndex, MemberId};
 use samyama_replica::submit::key_allocator::ForwardMetadata;
 use tokio::time::timeout;
 
+use super::deposed::LeaderWatch;
 use super::digest::{RecordDigest, RecordRelay};
 use super::{PeerClient, PoolKey};
 use crate::database::bookmark::parse_bookmark;
 use crate::failures::{from_exec_error, unknown};
-use crate::limits::FORWARD_DEPOSED_GRACE;
 use crate::shares::memory::TenantMemory;
 
 /// A record is in a buffer that may have twice its size, and then in a second one.
@@ -85,7 +84,7 @@ pub struct ForwardConnection {
     key: PoolKey,
     /// The [`crate::database::bookmark_prefix`] of the target database.
     bookmark_prefix: Arc<str>,
-    leader: watch::Receiver<Option<MemberId>>,
+    leader: LeaderWatch,
     /// Accounts for the records that pass through this node.
     memory: Arc<TenantMemory>,
     /// Accounts for the requests until they are sent.
@@ -96,6 +95,8 @@ pub struct ForwardConnection {
     qids: Vec<Option<i64>>,
     /// The number of calls to `run`.
     statements: usize,
+    /// Whether the last statement is an auto-commit one.
+    is_auto_commit: bool,
     state: ExchangeState,
 }
 
@@ -113,7 +114,7 @@ impl ForwardConnection {
         client: PeerClient,
         key: PoolKey,
         bookmark_prefix: Arc<str>,
-        leader: watch::Receiver<Option<MemberId>>,
+        leader: LeaderWatch,
         memory: &Arc<TenantMemory>,
     ) -> Self {
         Self {
@@ -126,6 +127,7 @@ impl ForwardConnection {
             pending_responses: VecDeque::new(),
             qids: Vec::new(),
             statements: 0,
+            is_auto_commit: false,
             state: ExchangeState::Ready,
         }
     }
@@ -171,6 +173,7 @@ impl ForwardConnection {
         written.map_err(invalid)?;
         self.pending_responses.push_back(PendingResponse::Run);
         self.statements += 1;
+        (self.is_auto_commit, self.leader.has_committed) = (options.is_some(), false);
         Ok(())
     }
 
@@ -200,9 +203,7 @@ impl ForwardConnection {
         loop {
             reserved.resize(0);
             let try_reserve = |bytes: usize| reserved.try_cover(bytes * RECORD_COPIES);
-            let response =
-                await_response(self.client.response_within(try_reserve), &mut self.leader, self.key.node)
-                    .await;
+            let response = self.leader.await_response(self.client.response_within(try_reserve)).await;
             let response = response.map_err(|error| match error {
                 ClientError::NoMemory => {
                     ForwardError::NoMemory(from_exec_error(&self.memory.rejection(), false))
@@ -210,7 +211,10 @@ impl ForwardConnection {
                 error => ForwardError::Lost(error.to_string()),
             });
             match response? {
-                Response::Record(record) => relay.raw(record),
+                Response::Record(record) => {
+                    self.leader.has_committed = self.is_auto_commit;
+                    relay.raw(record);
+                }
                 Response::Success(summary) => {
                     *seen = relay.seen;
                     if relay.differs || (!discard && seen.count < delivered.count) {
@@ -242,12 +246,10 @@ impl ForwardConnection {
     async fn send(&mut self) -> Result<(), ForwardError> {
         self.state = ExchangeState::AwaitingResponse;
         let flushing = async { Ok(self.client.flush().await?) };
-        await_response(flushing, &mut self.leader, self.key.node)
-            .await
-            .map_err(|error| ForwardError::Lost(error.to_string()))?;
+        self.leader.await_response(flushing).await.map_err(|error| ForwardError::Lost(error.to_string()))?;
         self.request_memory.release();
         while let Some(pending) = self.pending_responses.pop_front() {
-            let response = await_response(self.client.response(), &mut self.leader, self.key.node).await;
+            let response = self.leader.await_response(self.client.response()).await;
             match response.map_err(|error| ForwardError::Lost(error.to_string()))? {
                 Response::Success(mut reply) => {
                     if matches!(pending, PendingResponse::Run) {
@@ -267,7 +269,7 @@ impl ForwardConnection {
     /// Sends the current request and returns the summary in its response.
     async fn summary(&mut self) -> Result<Map, ForwardError> {
         self.send().await?;
-        let response = await_response(self.client.response(), &mut self.leader, self.key.node).await;
+        let response = self.leader.await_response(self.client.response()).await;
         match response.map_err(|error| ForwardError::Lost(error.to_string()))? {
             Response::Success(map) => {
                 self.state = ExchangeState::Ready;
@@ -320,7 +322,7 @@ impl ForwardConnection {
         self.client.send_reset();
         self.client.flush().await?;
         loop {
-            match await_response(self.client.response(), &mut self.leader, self.key.node).await? {
+            match self.leader.await_response(self.client.response()).await? {
                 Response::Ignored => {}
                 Response::Success(_) => break,
                 _ => return Ok(false),
@@ -328,24 +330,6 @@ impl ForwardConnection {
         }
         self.state = ExchangeState::Ready;
         Ok(true)
-    }
-}
-
-/// Waits for the next response. Fails if the node is known to be deposed and stays silent for a grace period.
-pub(super) async fn await_response<T>(
-    response: impl Future<Output = Result<T, ClientError>>,
-    leader: &mut watch::Receiver<Option<MemberId>>,
-    node: MemberId,
-) -> Result<T, ClientError> {
-    let deposed = async {
-        // An error means that this node is stopping.
-        let _ = leader.wait_for(|leader| leader.is_some_and(|leader| leader != node)).await;
-        tokio::time::sleep(FORWARD_DEPOSED_GRACE).await;
-    };
-    tokio::select! {
-        biased;
-        response = response => response,
-        () = deposed => Err(ClientError::Protocol(format!("node {node} is no longer the leader and is not responding"))),
     }
 }
 

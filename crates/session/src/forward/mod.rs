@@ -7,6 +7,7 @@
 //! received. The session (`crate::run`) handles failover.
 
 mod connection;
+mod deposed;
 mod digest;
 pub mod zones;
 
@@ -28,6 +29,7 @@ use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
+use self::deposed::LeaderWatch;
 use crate::limits::{FORWARD_CONNECTS_MAX, FORWARD_POOL_MAX, FORWARD_READ_TIMEOUT};
 use crate::security::FORWARDED;
 use crate::security::principal::Principal;
@@ -92,10 +94,14 @@ impl Forwarder {
         principal: &Principal,
         info: &ConnectionInfo,
         bookmark_prefix: Arc<str>,
-        mut leader: watch::Receiver<Option<MemberId>>,
+        leader: watch::Receiver<Option<MemberId>>,
         memory: &Arc<TenantMemory>,
     ) -> Result<ForwardConnection, ForwardError> {
         failpoints::hit(Failpoint::Forward);
+        let Some(raft) = &self.raft else {
+            return Err(ForwardError::Lost("an in-memory database has no other members".into()));
+        };
+        let mut leader = LeaderWatch { node, leader, raft: raft.clone(), has_committed: false };
         let version = Version::new(info.version.0, info.version.1);
         let (principal, utc_datetimes) = (principal.clone(), info.utc_datetimes);
         let key = PoolKey { node, principal, version, utc_datetimes };
@@ -107,18 +113,13 @@ impl Forwarder {
         if let Some((client, _)) = idle {
             return Ok(ForwardConnection::new(client, key, bookmark_prefix, leader, memory));
         }
-        let Some(raft) = &self.raft else {
-            return Err(ForwardError::Lost("an in-memory database has no other members".into()));
-        };
         let options = ClientOptions {
             versions: vec![version],
             user_agent: Arc::from("samyama-forward"),
             utc_patch: utc_datetimes,
             auth: credentials(&key.principal),
         };
-        match connection::await_response(self.connect(raft.clone(), node, memory, options), &mut leader, node)
-            .await
-        {
+        match leader.await_response(self.connect(raft.clone(), node, memory, options)).await {
             Ok(mut client) => {
                 client.set_read_timeout(FORWARD_READ_TIMEOUT);
                 Ok(ForwardConnection::new(client, key, bookmark_prefix, leader, memory))
