@@ -20,10 +20,18 @@ EXPRESSIONS = [
     "size([(first)-->(m) WHERE m.v > n.v - first.v | m])",
     "COUNT { MATCH (m:N) WHERE EXISTS { (n)-->(m) } }",
     "size([(first)-->(m) WHERE EXISTS { (n)-->(m) } | m])",
+    "COUNT { CALL () { MATCH (m:N) RETURN * } FILTER EXISTS { (m:N) WHERE m.v > n.v } }",
     "any(n IN [first] WHERE EXISTS { (n)-->(m) })",
     "[n IN [first] | n.v]",
 ]
-KEYS = ["n", "n.v", "n.v - first.v", "n, n.v, EXISTS { (n)-->(m) }", "n.v, EXISTS { (n)-->(m) }"]
+KEYS = [
+    "n",
+    "n.v",
+    "n.v - first.v",
+    "n, n.v, EXISTS { (n)-->(m) }",
+    "n.v, EXISTS { (n)-->(m) }",
+    "n.v, EXISTS { (m:N) WHERE m.v > n.v }",
+]
 QUERIES = [
     "MATCH (first:N {v: 1}), (n:N) RETURN %s AS value %s",
     "MATCH (first:N {v: 1}) CALL (first) { MATCH (n:N) RETURN %s AS value %s } RETURN value",
@@ -54,15 +62,21 @@ def test_a_unique_key_does_not_change_the_result(
             assert actual == expected, grouped
 
 
+def test_a_sort_key_that_repeats_an_item_means_that_item(database: samyama.Database) -> None:
+    query = "UNWIND [1, 12, 23] AS x RETURN x / 10 AS x GROUP BY x / 10 ORDER BY x / 10 DESC"
+    assert database.execute(query).value() == [2, 1, 0]
+
+
 @pytest.mark.parametrize(
-    ("expression", "message"),
+    ("clauses", "message"),
     [
-        ("COUNT { MATCH (n)-->(m) RETURN m AS n }", "`n` must be a key"),
-        ("[n IN [1] | count(n)]", "inside a list comprehension"),
+        ("RETURN COUNT { MATCH (n)-->(m) RETURN m AS n } GROUP BY n.v", "`n` must be a key"),
+        ("RETURN [n IN [1] | count(n)] GROUP BY n.v", "inside a list comprehension"),
+        ("RETURN n AS m GROUP BY m ORDER BY sum(COUNT { (m)-->() })", "an aggregate cannot use it"),
     ],
 )
-def test_a_redeclared_name_is_not_the_grouped_variable(
-    database: samyama.Database, expression: str, message: str
+def test_a_name_with_another_meaning_is_rejected(
+    database: samyama.Database, clauses: str, message: str
 ) -> None:
     with pytest.raises(SamyamaError, match=message):
-        database.execute(f"MATCH (n:N) RETURN {expression} AS value GROUP BY n.v")
+        database.execute(f"MATCH (n:N) {clauses}")

@@ -31,9 +31,6 @@ const READING_TTL: Duration = Duration::from_secs(2);
 /// A node that has stalled may do so again, so leadership does not return to it for this long.
 const PROBATION: Duration = Duration::from_secs(30);
 
-/// How long a leadership transfer shows that a peer gave up its leadership voluntarily.
-const TRANSFER_TTL: Duration = Duration::from_secs(5);
-
 /// A peer is unreachable after this many failed checks, which take two seconds.
 const UNREACHABLE_FAILURES: u32 = 8;
 
@@ -75,7 +72,6 @@ struct PeerHealth {
     is_out_of_memory: bool,
     is_rolled_back: bool,
     probation_until: Duration,
-    transferred_at: Option<Duration>,
     reading: Option<Reading>,
 }
 
@@ -177,16 +173,6 @@ impl NodeHealth {
     /// Returns whether a peer has announced that it is stopping, and has not started again.
     pub fn is_stopping(&self, node: MemberId) -> bool {
         self.peer(node).is_stopping
-    }
-
-    pub(crate) fn record_transfer<T: Runtime>(&self, from: MemberId) {
-        self.table.lock().peers.entry(from).or_default().transferred_at = Some(T::lease_clock());
-    }
-
-    /// Returns whether a peer is stopping or has just transferred a leadership.
-    pub fn is_stepping_down<T: Runtime>(&self, node: MemberId) -> bool {
-        let peer = self.peer(node);
-        peer.is_stopping || peer.transferred_at.is_some_and(|at| T::lease_clock() < at + TRANSFER_TTL)
     }
 
     pub fn is_unreachable(&self, node: MemberId) -> bool {

@@ -72,7 +72,6 @@ impl<T: Runtime> Member<T> {
                                 if matches!(request, Request::Transfer { .. }) {
                                     inner.watched.elections.record_campaign(Reason::Transfer);
                                     inner.timer.record_transfer(T::now());
-                                    inner.health.record_transfer::<T>(from);
                                 }
                                 inner.server.handle(request).await
                             }

@@ -8,8 +8,15 @@ from samyama._cypher import errors as e
 from samyama._cypher.semantic.aggregation import find_aggregate, is_aggregate
 from samyama._cypher.semantic.analyser import Analyser
 from samyama._cypher.semantic.scope import Scope
-from samyama._cypher.semantic.shadowing import transform_scoped
-from samyama._cypher.tree import children, pin_literals, signature, variable_names, variables, walk
+from samyama._cypher.semantic.shadowing import transform_scoped, use_repeated_items
+from samyama._cypher.tree import (
+    children,
+    pin_literals,
+    signature,
+    variable_names,
+    variables,
+    walk,
+)
 
 __all__ = ["NOT_A_KEY", "extract_grouping"]
 
@@ -47,7 +54,8 @@ def _declared_in(node: ast.Node, visible: Set[str]) -> set[str]:
         return set()
     if isinstance(node, ast.CallSubquery) and _is_isolated(node):
         returned = node.query.parts[0].final_return
-        return {item.name for item in returned.items} if returned else set()
+        if returned is not None and not returned.star:
+            return {item.name for item in returned.items}
     names = {name for child in children(node) for name in _declared_in(child, visible)}
     if isinstance(node, ast.Unwind):
         names.add(node.variable)
@@ -103,7 +111,9 @@ class _Grouping:
                 self._reject_hidden(node, iterated)
                 return node if _is_isolated(node) else None
             if self._is_column(node, iterated | declared, in_subquery=in_subquery):
-                self._add(node)
+                if signature(node) not in self.items:
+                    self._reject_aliases(node)
+                    self._add(node)
                 return ast.Variable(node.start, node.end, self.items[signature(node)].name)
             if not isinstance(node, ast.Subquery | ast.PatternComprehension):
                 return None
@@ -132,6 +142,12 @@ class _Grouping:
                 node, e.UNDEFINED_VARIABLE, f"Variable `{node.variable}` {NOT_A_KEY}"
             )
 
+    def _reject_aliases(self, aggregate: ast.Expr) -> None:
+        """An aggregate sees the rows before the clause, so its pattern would declare an alias anew."""
+        for name in sorted(variables(aggregate) & self.renamed - self._visible):
+            message = f"Variable `{name}` is declared by this clause, so an aggregate cannot use it"
+            self._analyser.fail(aggregate, e.UNDEFINED_VARIABLE, message)
+
     def _is_column(self, node: ast.Expr, local: Set[str], *, in_subquery: bool) -> bool:
         """A subquery has its own aggregates, and constants where no variable is allowed."""
         if is_aggregate(node):
@@ -145,6 +161,7 @@ class _Grouping:
 def extract_grouping(analyser: Analyser, clause: ast.Projection, scope: Scope) -> ast.Projection:
     """Returns the WITH, and changes ``clause`` to use its columns."""
     pin_literals(clause)
+    use_repeated_items(clause)
     grouping = _Grouping(analyser, clause.start, _keys(analyser, clause), scope)
     for item in clause.items:
         item.expression = grouping.rewrite(item.expression)

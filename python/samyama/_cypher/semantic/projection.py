@@ -17,7 +17,7 @@ from samyama._cypher.errors import CypherError
 from samyama._cypher.semantic import aggregation
 from samyama._cypher.semantic.group_by import NOT_A_KEY, extract_grouping
 from samyama._cypher.semantic.scope import Scope, Symbol
-from samyama._cypher.semantic.shadowing import ITERATIONS, transform_scoped
+from samyama._cypher.semantic.shadowing import ITERATIONS, transform_scoped, use_repeated_items
 from samyama._cypher.semantic.types import INTEGER, Type
 from samyama._cypher.tree import pin_literals, signature, variables, walk
 
@@ -57,20 +57,14 @@ class _State:
         return "RETURN" if self.clause.is_return else "WITH"
 
 
-def _pin_significant_literals(state: _State) -> None:
-    """Prevents plan reuse if name resolution depends on literal values.
+def _pin_literals_of_patterns(clause: ast.Projection) -> None:
+    """After rows were merged, a pattern that does not repeat an item declares the old variables anew.
 
-    After ``RETURN 2 - x AS x``, ``ORDER BY 2 - x`` repeats the item and means the old ``x``, unlike ``ORDER BY 5 - x``.
-    After rows were merged, a pattern that does not repeat an item declares the old variables anew.
+    Whether it does may depend on a literal, so the plan may not be reused with other values.
     """
-    for item in state.clause.items:
-        kinds = {type(node) for node in walk(item)}
-        is_ambiguous = variables(item) & state.rebound or (
-            state.merges_rows and ast.PathPattern in kinds
-        )
-        if is_ambiguous and ast.Literal in kinds:
-            pin_literals(state.clause)
-            return
+    kinds = ({type(node) for node in walk(item)} for item in clause.items)
+    if any({ast.PathPattern, ast.Literal} <= found for found in kinds):
+        pin_literals(clause)
 
 
 class Projections:
@@ -94,8 +88,10 @@ class Projections:
         written = {signature(i.expression): i for i in clause.items} if is_looked_up else {}
         rebound = {item.name for item in clause.items if not item.is_passed_on}
         state = _State(clause, grouped, written, rebound)
-        if clause.order or (is_looked_up and state.merges_rows):
-            _pin_significant_literals(state)
+        if is_looked_up:
+            use_repeated_items(clause)
+        if is_looked_up and state.merges_rows:
+            _pin_literals_of_patterns(clause)
         columns = self._items(state, scope)
         names = {item.name: symbol for item, (_, symbol) in zip(clause.items, columns, strict=True)}
         order_scope = self._order_by_scope(state, scope, names)
@@ -240,37 +236,25 @@ class Projections:
         self.analyser.fail(aggregate, e.AGGREGATE_NOT_PROJECTED, message)
 
     def _substitute_projected(
-        self,
-        state: _State,
-        node: ast.Expr,
-        scope: Scope,
-        *,
-        strict: bool,
-        prefers_new: bool = False,
+        self, state: _State, node: ast.Expr, scope: Scope, *, strict: bool
     ) -> ast.Expr:
         """Replaces every part of an expression that is also projected with the projected variable.
 
         ``strict`` is set for an expression with an aggregate. Only variables, properties and aggregates can appear
-        there. With ``prefers_new``, a part that uses a name which the clause rebinds is not replaced, because the
-        name means the new variable. That always holds in a comprehension, which is searched only if rows were merged.
+        there. A part that uses a name which the clause rebinds is not replaced, because the name means the new
+        variable. A comprehension is searched only if rows were merged.
         """
         new = {item.name for item in state.clause.items}
-        rebound = state.rebound if prefers_new else set()
 
         def replace(part: ast.Node, local: Set[str]) -> ast.Node | None:
             if isinstance(part, ast.Variable) and part.name in new:
                 return part
             item = state.written.get(signature(part)) if isinstance(part, ast.Expr) else None
-            if item is None or variables(part) & (local | rebound):
-                if not isinstance(part, ITERATIONS):
-                    return part if isinstance(part, _SUBQUERIES) else None
-                if not state.merges_rows:
-                    return part
-                if prefers_new:
-                    return None
-                return self._substitute_projected(
-                    state, part, scope, strict=False, prefers_new=True
-                )
+            if item is None or variables(part) & (local | state.rebound):
+                if isinstance(part, ITERATIONS) and strict:
+                    return self._substitute_projected(state, part, scope, strict=False)
+                is_opaque = isinstance(part, ITERATIONS) and not state.merges_rows
+                return part if is_opaque or isinstance(part, _SUBQUERIES) else None
             # The variables in the item have their unique names already, but ``part`` is still as written.
             if strict and not (
                 aggregation.is_simple_key(part) or aggregation.find_aggregate(part)  # type: ignore[arg-type]
@@ -294,9 +278,7 @@ class Projections:
                 with aggregation.argument(self.analyser, aggregate):
                     pass
             if state.merges_rows:
-                where = self._substitute_projected(
-                    state, where, order_scope, strict=False, prefers_new=True
-                )
+                where = self._substitute_projected(state, where, order_scope, strict=False)
                 state.clause.where = where
             self.expressions.predicate(where, order_scope)
 

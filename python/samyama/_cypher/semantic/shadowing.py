@@ -4,9 +4,9 @@ from collections.abc import Callable, Set
 from typing import cast
 
 from samyama._cypher import ast
-from samyama._cypher.tree import transform
+from samyama._cypher.tree import pin_literals, signature, transform, variables, walk
 
-__all__ = ["ITERATIONS", "transform_scoped"]
+__all__ = ["ITERATIONS", "transform_scoped", "use_repeated_items"]
 
 #: The expressions that bind a variable to each element of a list.
 ITERATIONS = (ast.ListComprehension, ast.Quantifier, ast.Reduce)
@@ -34,3 +34,36 @@ def transform_scoped(
         return node
 
     return cast("ast.Expr", transform(root, visit))
+
+
+def _shape(root: ast.Expr) -> tuple[object, ...]:
+    """Returns a key that is equal for expressions that differ only in their literals."""
+    return tuple((type(node), getattr(node, "operator", None)) for node in walk(root))
+
+
+def use_repeated_items(clause: ast.Projection) -> None:
+    """Replaces a sort key or a WHERE with its alias, if it repeats an item whose variable the clause rebinds.
+
+    After ``RETURN 2 - x AS x``, ``ORDER BY 2 - x`` means the old ``x``. As in Neo4j, ``ORDER BY 5 - x`` and
+    ``ORDER BY abs(2 - x)`` mean the new one. So the plan may not be reused with other literals.
+    """
+    roots = [*(key.expression for key in clause.order), *filter(None, [clause.where])]
+    rebound = {item.name for item in clause.items if not item.is_passed_on}
+    shapes = {
+        _shape(root)
+        for root in roots
+        if not isinstance(root, ast.Variable) and variables(root) & rebound
+    }
+    items = [item for item in clause.items if shapes and _shape(item.expression) in shapes]
+    names = {signature(item.expression): item.name for item in items if variables(item) & rebound}
+    if not names:
+        return
+    pin_literals(clause)
+
+    def replace(root: ast.Expr) -> ast.Expr:
+        name = names.get(signature(root))
+        return root if name is None else ast.Variable(root.start, root.end, name)
+
+    for key in clause.order:
+        key.expression = replace(key.expression)
+    clause.where = clause.where and replace(clause.where)
