@@ -12,7 +12,7 @@ pub const FORWARD_CONNECTS_MAX: usize = 8;
 /// A new leader waits this long for its log to be applied, so that it plans a write with the current indexes.
 pub const REPLAN_WAIT: Duration = Duration::from_millis(500);
 
-/// How long to keep waiting for a deposed leader's response, unless it is known to be healthy.
+/// How long to keep waiting for a deposed leader's response, unless no other member has it.
 pub const FORWARD_DEPOSED_GRACE: Duration = Duration::from_millis(100);
 
 /// The maximum number of statements recorded for replaying a forwarded transaction after a failover.

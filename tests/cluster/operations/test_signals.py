@@ -144,26 +144,25 @@ def test_a_stopping_node_passes_on_a_leadership_that_it_was_about_to_receive() -
 
 
 @pytest.mark.parametrize("is_stopping", [True, False])
-def test_a_former_leader_sends_the_remaining_rows_of_a_forwarded_write(is_stopping: bool) -> None:
+def test_a_former_leader_sends_the_rows_of_a_forwarded_write(is_stopping: bool) -> None:
+    # The rows are too large to be stored for a retry on the next leader.
+    write = "UNWIND range(1, 100) AS i CREATE (n {text: $text}) RETURN n"
     with Cluster(3, settings=STEADY, links=True) as cluster, ThreadPoolExecutor() as threads:
         leader, (forwarding, other) = cluster.leader(), cluster.followers()
-        with cluster.driver(forwarding) as driver, driver.session(fetch_size=60) as session:
-            # The rows are too large to be stored for a retry on the next leader.
-            rows = session.run(
-                "UNWIND range(1, 100) AS i CREATE (n {text: $text}) RETURN n", text="x" * 1_000
-            )
-            rows.peek()
+        with (
+            cluster.driver(forwarding) as driver,
+            driver.session(fetch_size=60) as session,
+            BoltConnection(leader.bolt) as observer,
+        ):
             # This exceeds the grace period for a leader that has failed.
-            cluster.links.delay(forwarding.id, leader.id, 150)
+            cluster.links.delay(leader.id, forwarding.id, 300)
+            rows = threads.submit(lambda: list(session.run(write, text="x" * 1_000)))
+            wait_until("the commit", lambda: observer.run("RETURN COUNT { () }").value > 0, 120)
             if is_stopping:
-                threads.submit(leader.stop)
+                assert leader.stop() == 0
             else:
                 Admin(leader.http).transfer_leadership(other.id)
-            wait_until(
-                "the transfer", lambda: forwarding.status().leader not in (None, leader.id), 120
-            )
-            time.sleep(0.3)
-            assert len(list(rows)) == 100
+            assert len(rows.result()) == 100
 
 
 @pytest.mark.long

@@ -10,6 +10,8 @@ use samyama_exec::SharedMemory;
 use samyama_graph::{Map, Value};
 use samyama_memory::{Consumer, Reservation};
 use samyama_raft::{LogIndex, MemberId};
+use samyama_replica::keys::ForwardKey;
+use samyama_replica::state::ReplicaState;
 use samyama_replica::submit::key_allocator::ForwardMetadata;
 use tokio::time::timeout;
 
@@ -95,8 +97,6 @@ pub struct ForwardConnection {
     qids: Vec<Option<i64>>,
     /// The number of calls to `run`.
     statements: usize,
-    /// Whether the last statement is an auto-commit one.
-    is_auto_commit: bool,
     state: ExchangeState,
 }
 
@@ -127,13 +127,17 @@ impl ForwardConnection {
             pending_responses: VecDeque::new(),
             qids: Vec::new(),
             statements: 0,
-            is_auto_commit: false,
             state: ExchangeState::Ready,
         }
     }
 
     pub fn node(&self) -> MemberId {
         self.key.node
+    }
+
+    /// Declares that the connection carries an auto-commit write, whose outcome the local replica will show.
+    pub fn track_write(&mut self, replica: Arc<ReplicaState>, key: ForwardKey) {
+        self.leader.write = Some((replica, key));
     }
 
     /// Returns the connection for the pool, if it can be used again.
@@ -173,7 +177,6 @@ impl ForwardConnection {
         written.map_err(invalid)?;
         self.pending_responses.push_back(PendingResponse::Run);
         self.statements += 1;
-        (self.is_auto_commit, self.leader.has_committed) = (options.is_some(), false);
         Ok(())
     }
 
@@ -211,10 +214,7 @@ impl ForwardConnection {
                 error => ForwardError::Lost(error.to_string()),
             });
             match response? {
-                Response::Record(record) => {
-                    self.leader.has_committed = self.is_auto_commit;
-                    relay.raw(record);
-                }
+                Response::Record(record) => relay.raw(record),
                 Response::Success(summary) => {
                     *seen = relay.seen;
                     if relay.differs || (!discard && seen.count < delivered.count) {

@@ -1,10 +1,14 @@
 //! Decides how long to wait for a member that has lost its leadership.
 
+use std::sync::Arc;
 use std::time::Instant;
 
 use samyama_base::watch;
 use samyama_bolt::client::ClientError;
-use samyama_raft::{MemberId, RaftProcess, Tokio};
+use samyama_raft::{MemberId, RaftProcess};
+use samyama_replica::keys::{ForwardKey, ForwardKeyStatus};
+use samyama_replica::state::ReplicaState;
+use samyama_replica::stored_results;
 
 use crate::limits::{FORWARD_DEPOSED_GRACE, FORWARD_READ_TIMEOUT};
 
@@ -13,8 +17,8 @@ pub(super) struct LeaderWatch {
     pub node: MemberId,
     pub leader: watch::Receiver<Option<MemberId>>,
     pub raft: RaftProcess,
-    /// Whether it is sending the rows of an auto-commit statement.
-    pub has_committed: bool,
+    /// For an auto-commit write: the local replica of its database, and its key.
+    pub write: Option<(Arc<ReplicaState>, ForwardKey)>,
 }
 
 impl LeaderWatch {
@@ -38,17 +42,22 @@ impl LeaderWatch {
         let deadline = Instant::now() + FORWARD_READ_TIMEOUT;
         loop {
             tokio::time::sleep(FORWARD_DEPOSED_GRACE).await;
-            if !self.expects_response() || Instant::now() >= deadline {
+            if self.raft.health().is_down(node) || !self.may_hold_only_result() || Instant::now() >= deadline
+            {
                 return;
             }
         }
     }
 
-    /// The next leader cannot repeat the large result of a committed write, so a healthy member gets more time,
-    /// unless it was probably deposed for a failure that the health checks have not detected yet.
-    fn expects_response(&self) -> bool {
-        let health = self.raft.health();
-        let is_healthy = !health.is_down(self.node) && !health.is_unfit(self.node);
-        is_healthy && (self.has_committed || health.is_stepping_down::<Tokio>(self.node))
+    /// Returns whether a write may have committed with rows that are too large for the next leader to repeat.
+    fn may_hold_only_result(&self) -> bool {
+        let Some((replica, key)) = &self.write else { return false };
+        // Once an entry of the next leader is applied, all earlier writes are in the key table.
+        if replica.with_published(|now| now.leader.is_some_and(|leader| leader.node == self.node)) {
+            return true;
+        }
+        let ForwardKeyStatus::Applied(applied) = replica.forward_key(key) else { return false };
+        stored_results::read(&applied.stored_results)
+            .is_some_and(|all| all.iter().any(|result| result.rows.is_none()))
     }
 }

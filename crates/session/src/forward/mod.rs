@@ -101,7 +101,7 @@ impl Forwarder {
         let Some(raft) = &self.raft else {
             return Err(ForwardError::Lost("an in-memory database has no other members".into()));
         };
-        let mut leader = LeaderWatch { node, leader, raft: raft.clone(), has_committed: false };
+        let mut leader = LeaderWatch { node, leader, raft: raft.clone(), write: None };
         let version = Version::new(info.version.0, info.version.1);
         let (principal, utc_datetimes) = (principal.clone(), info.utc_datetimes);
         let key = PoolKey { node, principal, version, utc_datetimes };

@@ -1,5 +1,6 @@
 //! Relays the result of a forwarded auto-commit write.
 
+use std::sync::Arc;
 use std::time::Instant;
 
 use samyama_api::{Failure, PullReply, RecordSink, codes};
@@ -22,7 +23,10 @@ pub(super) struct Forwarded {
 }
 
 impl Forwarded {
-    pub fn new(forward: ForwardConnection, pending: Pending) -> Self {
+    pub fn new(mut forward: ForwardConnection, pending: Pending) -> Self {
+        if let Some(forwarding) = pending.submission.retry_metadata() {
+            forward.track_write(Arc::clone(&pending.admitted.settings.database.replica), forwarding.key);
+        }
         Self { forward, pending, received: RecordDigest::default() }
     }
 
