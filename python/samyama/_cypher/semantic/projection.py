@@ -272,14 +272,14 @@ class Projections:
     def _where(self, state: _State, order_scope: Scope) -> None:
         where = state.clause.where
         assert where is not None, "checked by the caller"
+        if state.merges_rows:
+            where = self._substitute_projected(state, where, order_scope, strict=False)
+            state.clause.where = where
         with self.analyser.aggregates("in WHERE: project it with an alias first, and use that"):
             aggregate = aggregation.find_aggregate(where)
             if aggregate is not None:
                 with aggregation.argument(self.analyser, aggregate):
                     pass
-            if state.merges_rows:
-                where = self._substitute_projected(state, where, order_scope, strict=False)
-                state.clause.where = where
             self.expressions.predicate(where, order_scope)
 
     def _count(self, node: ast.Expr | None, keyword: str) -> None:
