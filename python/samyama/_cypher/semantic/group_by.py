@@ -8,7 +8,7 @@ from samyama._cypher import errors as e
 from samyama._cypher.semantic.aggregation import find_aggregate, is_aggregate
 from samyama._cypher.semantic.analyser import Analyser
 from samyama._cypher.semantic.scope import Scope
-from samyama._cypher.semantic.shadowing import transform_scoped, use_repeated_items
+from samyama._cypher.semantic.shadowing import free_variables, transform_scoped, use_repeated_items
 from samyama._cypher.tree import (
     children,
     pin_literals,
@@ -144,7 +144,7 @@ class _Grouping:
 
     def _reject_aliases(self, aggregate: ast.Expr) -> None:
         """An aggregate sees the rows before the clause, so its pattern would declare an alias anew."""
-        for name in sorted(variables(aggregate) & self.renamed - self._visible):
+        for name in sorted(free_variables(aggregate) & self.renamed - self._visible):
             message = f"Variable `{name}` is declared by this clause, so an aggregate cannot use it"
             self._analyser.fail(aggregate, e.UNDEFINED_VARIABLE, message)
 

@@ -17,9 +17,14 @@ from samyama._cypher.errors import CypherError
 from samyama._cypher.semantic import aggregation
 from samyama._cypher.semantic.group_by import NOT_A_KEY, extract_grouping
 from samyama._cypher.semantic.scope import Scope, Symbol
-from samyama._cypher.semantic.shadowing import ITERATIONS, transform_scoped, use_repeated_items
+from samyama._cypher.semantic.shadowing import (
+    ITERATIONS,
+    free_variables,
+    transform_scoped,
+    use_repeated_items,
+)
 from samyama._cypher.semantic.types import INTEGER, Type
-from samyama._cypher.tree import pin_literals, signature, variables, walk
+from samyama._cypher.tree import pin_literals, signature, walk
 
 if TYPE_CHECKING:
     from samyama._cypher.semantic.queries import Queries
@@ -247,18 +252,18 @@ class Projections:
         new = {item.name for item in state.clause.items}
 
         def replace(part: ast.Node, local: Set[str]) -> ast.Node | None:
+            if not isinstance(part, ast.Expr):
+                return None
             if isinstance(part, ast.Variable) and part.name in new:
                 return part
-            item = state.written.get(signature(part)) if isinstance(part, ast.Expr) else None
-            if item is None or variables(part) & (local | state.rebound):
+            item = state.written.get(signature(part))
+            if item is None or free_variables(part) & (local | state.rebound):
                 if isinstance(part, ITERATIONS) and strict:
                     return self._substitute_projected(state, part, scope, strict=False)
                 is_opaque = isinstance(part, ITERATIONS) and not state.merges_rows
                 return part if is_opaque or isinstance(part, _SUBQUERIES) else None
             # The variables in the item have their unique names already, but ``part`` is still as written.
-            if strict and not (
-                aggregation.is_simple_key(part) or aggregation.find_aggregate(part)  # type: ignore[arg-type]
-            ):
+            if strict and not (aggregation.is_simple_key(part) or aggregation.find_aggregate(part)):
                 message = (
                     "ORDER BY can combine an aggregate only with projected variables and properties;"
                     " project this expression with an alias and use that"

@@ -4,9 +4,9 @@ from collections.abc import Callable, Set
 from typing import cast
 
 from samyama._cypher import ast
-from samyama._cypher.tree import pin_literals, signature, transform, variables, walk
+from samyama._cypher.tree import pin_literals, signature, transform, variable_names, variables, walk
 
-__all__ = ["ITERATIONS", "transform_scoped", "use_repeated_items"]
+__all__ = ["ITERATIONS", "free_variables", "transform_scoped", "use_repeated_items"]
 
 #: The expressions that bind a variable to each element of a list.
 ITERATIONS = (ast.ListComprehension, ast.Quantifier, ast.Reduce)
@@ -36,9 +36,29 @@ def transform_scoped(
     return cast("ast.Expr", transform(root, visit))
 
 
+def free_variables(root: ast.Expr) -> set[str]:
+    """Returns the variables of an expression that none of its iterations binds."""
+    names: set[str] = set()
+
+    def collect(node: ast.Node, local: Set[str]) -> None:
+        names.update({*variable_names(node)} - local)
+
+    transform_scoped(root, frozenset(), collect)
+    return names
+
+
 def _shape(root: ast.Expr) -> tuple[object, ...]:
     """Returns a key that is equal for expressions that differ only in their literals."""
     return tuple((type(node), getattr(node, "operator", None)) for node in walk(root))
+
+
+def _is_repeatable(item: ast.Item, clause: ast.Projection, rebound: Set[str]) -> bool:
+    """Returns whether an item uses a rebound name, and Neo4j recognizes it nevertheless."""
+    patterns = (node for node in walk(item) if isinstance(node, ast.PatternComprehension))
+    if any(free_variables(pattern) & rebound for pattern in patterns):
+        return False
+    # With GROUP BY, the item itself must rebind the name.
+    return bool(variables(item) & (rebound if clause.group_by is False else rebound & {item.name}))
 
 
 def use_repeated_items(clause: ast.Projection) -> None:
@@ -55,7 +75,11 @@ def use_repeated_items(clause: ast.Projection) -> None:
         if not isinstance(root, ast.Variable) and variables(root) & rebound
     }
     items = [item for item in clause.items if shapes and _shape(item.expression) in shapes]
-    names = {signature(item.expression): item.name for item in items if variables(item) & rebound}
+    names = {
+        signature(item.expression): item.name
+        for item in items
+        if _is_repeatable(item, clause, rebound)
+    }
     if not names:
         return
     pin_literals(clause)
