@@ -143,10 +143,19 @@ def test_a_stopping_node_passes_on_a_leadership_that_it_was_about_to_receive() -
         assert 'leadership transferred database="neo4j"' in stopping.log_text()
 
 
-@pytest.mark.parametrize("is_stopping", [True, False])
-def test_a_former_leader_sends_the_rows_of_a_forwarded_write(is_stopping: bool) -> None:
-    # The rows are too large to be stored for a retry on the next leader.
-    write = "UNWIND range(1, 100) AS i CREATE (n {text: $text}) RETURN n"
+@pytest.mark.parametrize(
+    ("is_stopping", "create"),
+    [
+        (True, "CREATE (n {text: $text})"),
+        (False, "CREATE (n {text: $text})"),
+        (False, "CALL () { CREATE (n) RETURN n } IN TRANSACTIONS"),
+    ],
+)
+def test_a_former_leader_sends_the_rows_of_a_forwarded_write(
+    is_stopping: bool, create: str
+) -> None:
+    # The next leader cannot repeat the rows: they are too large to be stored, or were committed in batches.
+    write = f"UNWIND range(1, 100) AS i {create} RETURN n"
     with Cluster(3, settings=STEADY, links=True) as cluster, ThreadPoolExecutor() as threads:
         leader, (forwarding, other) = cluster.leader(), cluster.followers()
         with (
@@ -163,6 +172,20 @@ def test_a_former_leader_sends_the_rows_of_a_forwarded_write(is_stopping: bool) 
             else:
                 Admin(leader.http).transfer_leadership(other.id)
             assert len(rows.result()) == 100
+
+
+def test_a_former_leader_sends_the_rows_of_a_write_that_changed_nothing() -> None:
+    with Cluster(3, settings=STEADY, links=True) as cluster:
+        leader, (forwarding, other) = cluster.leader(), cluster.followers()
+        with cluster.driver(forwarding) as driver, driver.session(fetch_size=1) as session:
+            driver.execute_query("CREATE (:N {v: 1})")
+            rows = session.run("MERGE (n:N) WITH n UNWIND [1, 2] AS i RETURN n.v")
+            rows.peek()
+            cluster.links.delay(leader.id, forwarding.id, 300)
+            Admin(leader.http).transfer_leadership(other.id)
+            # Running the statement again would now return other rows.
+            driver.execute_query("MATCH (n:N) SET n.v = 2")
+            assert rows.value() == [1, 1]
 
 
 @pytest.mark.long

@@ -10,12 +10,10 @@ use samyama_exec::SharedMemory;
 use samyama_graph::{Map, Value};
 use samyama_memory::{Consumer, Reservation};
 use samyama_raft::{LogIndex, MemberId};
-use samyama_replica::keys::ForwardKey;
-use samyama_replica::state::ReplicaState;
 use samyama_replica::submit::key_allocator::ForwardMetadata;
 use tokio::time::timeout;
 
-use super::deposed::LeaderWatch;
+use super::deposed::{LeaderWatch, Repeatable};
 use super::digest::{RecordDigest, RecordRelay};
 use super::{PeerClient, PoolKey};
 use crate::database::bookmark::parse_bookmark;
@@ -135,9 +133,9 @@ impl ForwardConnection {
         self.key.node
     }
 
-    /// Declares that the connection carries an auto-commit write, whose outcome the local replica will show.
-    pub fn track_write(&mut self, replica: Arc<ReplicaState>, key: ForwardKey) {
-        self.leader.write = Some((replica, key));
+    /// Determines how long the following requests wait for a member that has lost its leadership.
+    pub fn set_repeatable(&mut self, repeatable: Repeatable) {
+        self.leader.repeatable = repeatable;
     }
 
     /// Returns the connection for the pool, if it can be used again.
@@ -214,7 +212,10 @@ impl ForwardConnection {
                 error => ForwardError::Lost(error.to_string()),
             });
             match response? {
-                Response::Record(record) => relay.raw(record),
+                Response::Record(record) => {
+                    self.leader.has_sent_rows = true;
+                    relay.raw(record);
+                }
                 Response::Success(summary) => {
                     *seen = relay.seen;
                     if relay.differs || (!discard && seen.count < delivered.count) {
@@ -289,6 +290,7 @@ impl ForwardConnection {
 
     /// Commits a transaction that was opened without a key. Returns the bookmark.
     pub async fn commit_unkeyed(&mut self) -> Result<Arc<str>, ForwardError> {
+        self.set_repeatable(Repeatable::No);
         self.client.send_commit_forwarded(&Value::Null);
         match self.summary().await?.remove("bookmark") {
             Some(Value::String(bookmark)) => Ok(bookmark),

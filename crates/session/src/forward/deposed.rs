@@ -12,13 +12,22 @@ use samyama_replica::stored_results;
 
 use crate::limits::{FORWARD_DEPOSED_GRACE, FORWARD_READ_TIMEOUT};
 
+/// Whether a request can be repeated on the next leader.
+pub enum Repeatable {
+    Yes,
+    /// An auto-commit write, with the local replica of its database and its key.
+    UnderKey(Arc<ReplicaState>, ForwardKey),
+    /// It commits without a key, so its outcome is unknown unless this member responds.
+    No,
+}
+
 /// Tracks whether the member at the other end of a connection is still the leader.
 pub(super) struct LeaderWatch {
     pub node: MemberId,
     pub leader: watch::Receiver<Option<MemberId>>,
     pub raft: RaftProcess,
-    /// For an auto-commit write: the local replica of its database, and its key.
-    pub write: Option<(Arc<ReplicaState>, ForwardKey)>,
+    pub repeatable: Repeatable,
+    pub has_sent_rows: bool,
 }
 
 impl LeaderWatch {
@@ -49,14 +58,19 @@ impl LeaderWatch {
         }
     }
 
-    /// Returns whether a write may have committed with rows that are too large for the next leader to repeat.
+    /// Returns whether the next leader may be unable to give the same response.
     fn may_hold_only_result(&self) -> bool {
-        let Some((replica, key)) = &self.write else { return false };
+        let (replica, key) = match &self.repeatable {
+            Repeatable::Yes => return false,
+            Repeatable::UnderKey(replica, key) => (replica, key),
+            Repeatable::No => return true,
+        };
         // Once an entry of the next leader is applied, all earlier writes are in the key table.
         if replica.with_published(|now| now.leader.is_some_and(|leader| leader.node == self.node)) {
             return true;
         }
-        let ForwardKeyStatus::Applied(applied) = replica.forward_key(key) else { return false };
+        // A write that changed nothing has no key there, and may return other rows when it runs again.
+        let ForwardKeyStatus::Applied(applied) = replica.forward_key(key) else { return self.has_sent_rows };
         stored_results::read(&applied.stored_results)
             .is_some_and(|all| all.iter().any(|result| result.rows.is_none()))
     }

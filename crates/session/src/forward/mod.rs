@@ -36,6 +36,7 @@ use crate::security::principal::Principal;
 use crate::shares::memory::TenantMemory;
 
 pub use self::connection::{Ending, ForwardConnection, ForwardError};
+pub use self::deposed::Repeatable;
 pub use self::digest::RecordDigest;
 
 /// Returns the credentials that assert the client's identity to the leader, which trusts them.
@@ -101,7 +102,13 @@ impl Forwarder {
         let Some(raft) = &self.raft else {
             return Err(ForwardError::Lost("an in-memory database has no other members".into()));
         };
-        let mut leader = LeaderWatch { node, leader, raft: raft.clone(), write: None };
+        let mut leader = LeaderWatch {
+            node,
+            leader,
+            raft: raft.clone(),
+            repeatable: Repeatable::Yes,
+            has_sent_rows: false,
+        };
         let version = Version::new(info.version.0, info.version.1);
         let (principal, utc_datetimes) = (principal.clone(), info.utc_datetimes);
         let key = PoolKey { node, principal, version, utc_datetimes };

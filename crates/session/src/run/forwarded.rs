@@ -12,7 +12,7 @@ use super::pull::PullAttempt;
 use super::statement::{Pending, ResultState};
 use crate::database::bookmark::parse_bookmark;
 use crate::failures::{self};
-use crate::forward::{Ending, ForwardConnection, ForwardError, RecordDigest};
+use crate::forward::{Ending, ForwardConnection, ForwardError, RecordDigest, Repeatable};
 
 /// A forwarded statement, retained so that it can be retried on the next leader.
 pub(super) struct Forwarded {
@@ -24,9 +24,12 @@ pub(super) struct Forwarded {
 
 impl Forwarded {
     pub fn new(mut forward: ForwardConnection, pending: Pending) -> Self {
-        if let Some(forwarding) = pending.submission.retry_metadata() {
-            forward.track_write(Arc::clone(&pending.admitted.settings.database.replica), forwarding.key);
-        }
+        let replica = &pending.admitted.settings.database.replica;
+        forward.set_repeatable(match pending.submission.retry_metadata() {
+            Some(forwarding) => Repeatable::UnderKey(Arc::clone(replica), forwarding.key),
+            // It commits in batches.
+            None => Repeatable::No,
+        });
         Self { forward, pending, received: RecordDigest::default() }
     }
 

@@ -14,7 +14,7 @@ use samyama_replica::catalog::DatabaseRecord;
 use crate::admit::Admitted;
 use crate::database::{Database, bookmark_prefix};
 use crate::failures::{self};
-use crate::forward::{ForwardConnection, ForwardError, Forwarder, RecordDigest};
+use crate::forward::{ForwardConnection, ForwardError, Forwarder, RecordDigest, Repeatable};
 use crate::node::NodeContext;
 use crate::node::resources::SessionClient;
 use crate::run::ContainedSession;
@@ -275,15 +275,18 @@ impl Remote {
         discard: bool,
         records: &mut R,
     ) -> Result<PullReply, Failure> {
+        let commits = self.commits_on_pull();
         let open = self.open.as_mut().ok_or_else(failures::leader_lost)?;
+        if commits {
+            open.forward.set_repeatable(Repeatable::No);
+        }
         let (node, statement) = (open.forward.node(), qid as usize);
         let sent_at = Instant::now();
         let pulled = open
             .forward
             .pull(statement, n, discard, records, &mut RecordDigest::default(), RecordDigest::default())
             .await;
-        if self.commits_on_pull() && matches!(pulled, Err(ForwardError::Lost(_) | ForwardError::NoMemory(_)))
-        {
+        if commits && matches!(pulled, Err(ForwardError::Lost(_) | ForwardError::NoMemory(_))) {
             return Err(failures::unknown());
         }
         pulled.or_else(|error| self.forwarder.check_retry(node, sent_at).and(Err(error.into_failure(node))))
