@@ -85,12 +85,12 @@ def _check_error(text: str, error: CypherError) -> None:
 
 
 def _without_names(tree: ast.Statement) -> object:
-    """Normalize a tree: unaliased columns are named after their source text, and LET is printed as WITH."""
+    """Normalize a tree: unaliased columns are named after their source text, and LET or FILTER is printed as WITH."""
     for node in walk(tree):
         if isinstance(node, ast.Item) and not node.aliased:
             node.name = ""
         elif isinstance(node, ast.Projection):
-            node.is_let = False
+            node.is_let = node.is_with = False
     return shape(tree)
 
 
