@@ -6,7 +6,6 @@ repeats a projected one refers to the projected value.
 """
 
 import functools
-from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
@@ -17,11 +16,11 @@ from tests.support.reference.grouping import group
 from tests.support.reference.kinds import is_integer
 from tests.support.reference.order import compare
 from tests.support.reference.table import Table, distinct
-from tests.support.reference.tree import aggregates_in, replace, shape, walk
+from tests.support.reference.tree import aggregates_in, names_in, replace, shape
 
 from samyama._cypher import ast
 
-__all__ = ["expand_star", "is_grouping", "project", "alias_substitution", "usable_in_where"]
+__all__ = ["expand_star", "is_grouping", "project", "with_aliases"]
 
 
 @dataclass
@@ -61,11 +60,7 @@ def project(context: Context, clause: ast.Projection, table: Table) -> Table:
         projected.scope = {**table.outer, **projected.scope}
     rows = _sort(context, clause, items, rows)
     rows = _window(context, clause, rows)
-    where = (
-        None
-        if clause.where is None
-        else replace(clause.where, alias_substitution(usable_in_where(items)))
-    )
+    where = clause.where and with_aliases(clause.where, items)
     filtered = [projected.row for projected in rows if holds(context, where, projected.scope)]
     return Table(names, [{**table.outer, **row} for row in filtered], table.outer)
 
@@ -77,41 +72,36 @@ def _plain(context: Context, items: list[ast.Item], rows: list[Env]) -> list[tup
     ]
 
 
-def usable_in_where(items: list[ast.Item]) -> list[ast.Item]:
+def _unaffected(items: list[ast.Item]) -> list[ast.Item]:
     """The items whose expressions mean the same after the clause, because none of their variables is rebound."""
     rebound = {
         item.name
         for item in items
         if shape(item.expression) != shape(ast.Variable(0, 0, item.name))
     }
-    return [
-        item
-        for item in items
-        if not any(
-            isinstance(node, ast.Variable) and node.name in rebound
-            for node in walk(item.expression)
-        )
-    ]
+    return [item for item in items if rebound.isdisjoint(names_in(item.expression))]
 
 
-def alias_substitution(items: list[ast.Item]) -> Callable[[ast.Node], ast.Node | None]:
-    """Return a function that replaces a projected expression with its alias."""
-    projected = {shape(item.expression): item.name for item in items}
+def with_aliases(root: ast.Expr, items: list[ast.Item]) -> ast.Expr:
+    """Replace projected expressions with their aliases. One with a rebound variable counts only as a whole."""
+    whole = {shape(item.expression): item.name for item in items}
+    if not isinstance(root, ast.Variable) and shape(root) in whole:
+        return ast.Variable(0, 0, whole[shape(root)])
+    parts = {shape(item.expression): item.name for item in _unaffected(items)}
 
     def substitute(node: ast.Node) -> ast.Node | None:
-        name = projected.get(shape(node)) if isinstance(node, ast.Expr) else None
+        name = parts.get(shape(node)) if isinstance(node, ast.Expr) else None
         return None if name is None else ast.Variable(0, 0, name)
 
-    return substitute
+    return replace(root, substitute)
 
 
 def _sort(
     context: Context, clause: ast.Projection, items: list[ast.Item], rows: list[Projected]
 ) -> list[Projected]:
-    substitute = alias_substitution(items)
     # Least significant key first, because the sort is stable.
     for item in reversed(clause.order):
-        expression = replace(item.expression, substitute)
+        expression = with_aliases(item.expression, items)
         keys = [evaluate(context, expression, projected.scope) for projected in rows]
         order = _sorted_indexes(keys, descending=item.descending)
         rows = [rows[position] for position in order]

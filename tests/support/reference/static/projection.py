@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from tests.support.reference.errors import fail_static
-from tests.support.reference.projection import alias_substitution, expand_star, usable_in_where
+from tests.support.reference.projection import expand_star, with_aliases
 from tests.support.reference.static.expressions import Checker
 from tests.support.reference.static.scope import Scope, Type, is_compatible
 from tests.support.reference.tree import (
@@ -14,7 +14,6 @@ from tests.support.reference.tree import (
     shape,
     walk,
 )
-from tests.support.reference.tree import replace as replace_in
 
 from samyama._cypher import ast
 
@@ -44,11 +43,7 @@ def check_projection(clause: ast.Projection, check: Checker, outer: Scope) -> Sc
         _check_order(item.expression, items, in_scope, check, is_grouped=is_grouped)
     for count in (clause.skip, clause.limit):
         _check_count(count, check)
-    where = (
-        None
-        if clause.where is None
-        else replace_in(clause.where, alias_substitution(usable_in_where(items)))
-    )
+    where = clause.where and with_aliases(clause.where, items)
     replace(check, scope=in_scope, aggregates=False).boolean(where)
     for item in items:
         if not clause.is_return and not item.aliased:
@@ -101,7 +96,7 @@ def _check_order(
             is_complex = not _is_simple(part) and not isinstance(part, ast.Literal | ast.Parameter)
             if is_complex and shape(part) in names and not aggregates_in(part):
                 fail_static("AmbiguousAggregationExpression", "a projected expression in ORDER BY")
-    rest = replace_in(node, alias_substitution(items))
+    rest = with_aliases(node, items)
     replace(check, scope=in_scope, aggregates=is_grouped).type_of(rest)
     if aggregates_in(rest):
         fail_static("InvalidAggregation", "ORDER BY aggregates what the projection does not")
